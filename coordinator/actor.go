@@ -12,8 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// NewCoordinators returns the coordinators of a node, joined to its shards, and starts their
-// supervisor.
+// NewCoordinators returns the Coordinators of a node, attaches them to its shards and starts their supervisor actor.
 func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error) {
 	base := &actorRuntime{env: env}
 	n := New(env, base)
@@ -29,19 +28,20 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	return n, nil
 }
 
-// Join connects the shards to n. Call it after they were opened and before they are used.
+// AttachShards makes the shards send their responses to n. Call it after the shards are opened and before they are
+// used.
 func (n *Coordinators) AttachShards() {
 	for i, h := range n.env.Shards {
 		h.Engine.SetCoordinators(i, n)
 	}
 }
 
-// Panicked implements Base.
+// OnPanic implements Runtime.
 func (a *actorRuntime) OnPanic(id engine.SagaID, p any) {
-	slog.Error("a saga panicked", "saga", id, "panic", p, "stack", string(debug.Stack()))
+	slog.Error("transaction coordinator panicked", "saga", id, "panic", p, "stack", string(debug.Stack()))
 }
 
-// supervisor is the parent of the actors of all sagas that no event loop drives.
+// supervisor is the parent actor of all sagas that are not driven by an event loop.
 type supervisor struct{}
 
 // Receive implements actor.Actor.
@@ -51,7 +51,7 @@ func (supervisor) Receive(ctx actor.Context) {
 	}
 }
 
-// child runs one saga.
+// sagaActor is the actor that runs one saga.
 type sagaActor struct{ saga Saga }
 
 // Receive implements actor.Actor.

@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// rig is a node under test with the part of a gateway that sagas need.
+// rig is a node under test, with the parts of a gateway that sagas need.
 type rig struct {
 	t          testing.TB
 	node       *Node
@@ -30,7 +30,7 @@ type rig struct {
 	db         int
 	now        int64
 	served     chan string // replies to blocked clients
-	background *sync.Mutex // held by whoever runs sagas in the background
+	background *sync.Mutex // held while sagas run in the background
 }
 
 type noEffects struct{}
@@ -39,7 +39,7 @@ func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
 const startTime = 1_700_000_000_000
 
-// patience is how long a test waits for what must come.
+// waitTimeout is how long a test waits for something that must happen.
 const waitTimeout = 30 * time.Second
 
 var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
@@ -49,7 +49,7 @@ func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 	return newLoggingRig(t, shards, nil, programs...)
 }
 
-// newLoggingRig is newRig for a node with a log.
+// newLoggingRig is like newRig, for a node with a log.
 func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
 	t.Helper()
 	node, err := Start(Options{
@@ -73,7 +73,7 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 	return r
 }
 
-// RunLocal implements saga.Local for SELECT, the only command of a connection here.
+// RunLocal implements saga.Local for SELECT, the only connection-level command in these tests.
 func (r *rig) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
 	n, err := strconv.Atoi(string(args[1]))
 	if err != nil || n < 0 || n > 15 {
@@ -84,7 +84,7 @@ func (r *rig) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Write
 	out.OK()
 }
 
-// call makes a call of words, which EXEC with the commands in queue may be.
+// call builds a call from its arguments. For EXEC, queue holds the queued commands.
 func (r *rig) call(argv []string, queue ...[]string) *saga.Call {
 	r.t.Helper()
 	call := &saga.Call{Args: toArgs(argv), DB: r.db, Now: r.now, Out: &reply.Writer{}, Local: r}
@@ -103,7 +103,7 @@ func (r *rig) call(argv []string, queue ...[]string) *saga.Call {
 	return call
 }
 
-// block is what a gateway does with a blocked call.
+// block handles a blocked call as a gateway would.
 func (r *rig) block(call *saga.Call, b *saga.Blocked) {
 	var claimed atomic.Bool
 	b.Waiter.Claim = func() bool { return claimed.CompareAndSwap(false, true) }
@@ -138,7 +138,7 @@ func toArgs(argv []string) [][]byte {
 
 func flat(b []byte) string { return strings.TrimSpace(strings.ReplaceAll(string(b), "\r\n", " ")) }
 
-// inline runs a call on this goroutine, by messages if need be.
+// inline runs a call on this goroutine, and falls back to a coordinator if necessary.
 func (r *rig) inline(call *saga.Call) string {
 	if r.runner.Inline(call) {
 		return flat(call.Out.Buf)
@@ -146,7 +146,7 @@ func (r *rig) inline(call *saga.Call) string {
 	return r.submit(call)
 }
 
-// submit runs a call by messages.
+// submit runs a call through a coordinator.
 func (r *rig) submit(call *saga.Call) string {
 	done := make(chan struct{})
 	r.sagas.Submit(nil, call, func() { close(done) })
@@ -159,7 +159,7 @@ func (r *rig) submit(call *saga.Call) string {
 	return flat(call.Out.Buf)
 }
 
-// single runs a command on one key as a message.
+// single sends a single-key command to its shard's mailbox and returns the reply.
 func (r *rig) single(argv ...string) string {
 	r.t.Helper()
 	info, args := r.resolve(argv), toArgs(argv)
@@ -173,15 +173,15 @@ func (r *rig) single(argv ...string) string {
 	return flat(out.Buf)
 }
 
-// on runs f on a shard and waits for it.
+// on runs f on a shard and waits for it to finish.
 func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 	done := make(chan struct{})
 	r.node.Env.Shards[shardIndex].Send(shard.Func(func(e *engine.Engine) { f(e); close(done) }))
 	<-done
 }
 
-// settle waits until no saga lives and nothing of one is left. A saga's last order may still be in a shard's mailbox when
-// the saga has ended, and may begin a blocked client's saga there: so one look that finds nothing is not enough.
+// settle waits until no trace of any saga is left. A saga's last request may still be in a shard's mailbox after the
+// saga has ended, and may start the saga of a blocked client there, so one check that finds nothing is not enough.
 func (r *rig) settle() {
 	r.t.Helper()
 	r.background.Lock()
@@ -197,7 +197,7 @@ func (r *rig) settle() {
 	}
 }
 
-// remains describes what the shards and the coordinators hold of sagas. It returns "" if they hold nothing.
+// leftovers describes the saga state that the shards and coordinators still hold. It returns "" if there is none.
 func (r *rig) leftovers() (left string) {
 	for i := range r.node.Env.Shards {
 		r.on(i, func(e *engine.Engine) {
@@ -207,7 +207,7 @@ func (r *rig) leftovers() (left string) {
 		})
 	}
 	if live := r.sagas.Live(); live > 0 {
-		left += fmt.Sprintf("%d sagas live on\n", live)
+		left += fmt.Sprintf("%d sagas are still live\n", live)
 	}
 	return left
 }
@@ -231,7 +231,7 @@ func TestCoordinatedMultiSet(t *testing.T) {
 	r.settle()
 }
 
-// Many clients move money between accounts by both ways; the sum never changes.
+// Many clients transfer money between accounts, both inline and through coordinators. The total never changes.
 func TestTransfersKeepTheSum(t *testing.T) {
 	const accounts, clients, rounds, each = 6, 8, 120, 100
 	r := newRig(t, 3)
@@ -281,7 +281,7 @@ func (r *rig) checkSum(mget string, want int) {
 	}
 }
 
-// A program that panics leaves no lock, no half and no waiting client.
+// A program that panics leaves no locks, no partial writes and no waiting client.
 func TestCrashedCoordinator(t *testing.T) {
 	spec := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
@@ -292,7 +292,7 @@ func TestCrashedCoordinator(t *testing.T) {
 	}})
 	r.submit(r.call([]string{"MSET", "a", "1", "b", "2"}))
 	if got := r.submit(r.call([]string{"HALFWAY", "a", "b"})); got != "-"+string(saga.ErrRolledBack) {
-		t.Errorf("the crashed command answered %q", got)
+		t.Errorf("the crashed command replied %q", got)
 	}
 	r.settle()
 	if got := r.submit(r.call([]string{"MGET", "a", "b"})); got != "*2 $1 1 $1 2" {
@@ -300,19 +300,19 @@ func TestCrashedCoordinator(t *testing.T) {
 	}
 }
 
-// Blocked moves are served first come first served, each once.
+// Blocked moves are served in arrival order, each exactly once.
 func TestBlockedMoves(t *testing.T) {
 	r := newRig(t, 4)
 	for i := range 3 {
 		if got := r.submit(r.call([]string{"BLMOVE", "src", fmt.Sprint("dst", i), "LEFT", "LEFT", "0"})); got != "" {
-			t.Fatalf("BLMOVE answered %q", got)
+			t.Fatalf("BLMOVE replied %q", got)
 		}
 	}
 	r.settle()
 	r.submit(r.call([]string{"EXEC"}, []string{"RPUSH", "src", "a", "b"}, []string{"SET", "other", "1"}))
 	got := []string{<-r.served, <-r.served}
 	r.settle()
-	slices.Sort(got) // two sagas say so, each when it has ended
+	slices.Sort(got) // The two sagas may finish in either order.
 	if want := []string{"$1 a", "$1 b"}; !slices.Equal(got, want) {
 		t.Errorf("served %q, want %q", got, want)
 	}
@@ -328,7 +328,7 @@ func TestBlockedMoves(t *testing.T) {
 	}
 }
 
-// BenchmarkMultiSet compares the ways of MSET of ten keys on four shards.
+// BenchmarkMultiSet compares inline and coordinated MSET of ten keys on four shards.
 func BenchmarkMultiSet(b *testing.B) {
 	r := newRig(b, 4)
 	set := []string{"MSET"}

@@ -19,28 +19,27 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A script of testdata/agree.txt is a line of command words a line, quoted as in
-// Go where need be. MULTI and EXEC enclose a transaction; WATCH is for the next.
-// Lines are run on two nodes, and every reply and the state after every line
-// must agree.
+// Each line of testdata/agree.txt is a command, with arguments quoted as in Go where necessary. MULTI and EXEC enclose
+// a transaction, and WATCH applies to the next one. The lines run on two nodes, which must agree on every reply and on
+// the state after every line.
 
-// TestWaysAgree runs every line inline on one node and by messages on another.
+// TestModesAgree runs every line inline on one node and through a coordinator on another.
 func TestModesAgree(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	agree(t, a, b, func(c *saga.Call) string {
-		for !a.runner.Inline(c) { // a shard is just done with a message
+		for !a.runner.Inline(c) { // A shard may still be finishing a message.
 			runtime.Gosched()
 		}
 		return flat(c.Out.Buf)
 	}, b.submit)
 }
 
-// TestWaysAgreeWhenBusy runs the lines by whatever way is free, while others
-// own the mailboxes and lock the keys for reads.
+// TestModesAgreeWhenBusy runs the lines in whichever mode is possible while another client keeps locking the mailboxes
+// and read-locking the keys.
 func TestModesAgreeWhenBusy(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	stop, stopped := make(chan struct{}), make(chan struct{})
-	other := *b // a connection of its own
+	other := *b // a separate connection
 	go func() {
 		defer close(stopped)
 		keys := []string{"MGET"}
@@ -86,7 +85,7 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 		covered[strings.ToLower(argv[0])] = true
 		ra, rb := sa.line(argv), sb.line(argv)
 		if ra != rb {
-			t.Errorf("line %d: %s\n one way  %s\n other way %s", number+1, line, ra, rb)
+			t.Errorf("line %d: %s\n first node:  %s\n second node: %s", number+1, line, ra, rb)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
 			t.Fatalf("line %d: %s\nthe states differ:\n%s\n\n%s", number+1, line, da, db)
@@ -104,7 +103,7 @@ func isTop(r *rig, spec *command.Spec) bool {
 	return info != nil && info.Spec == spec
 }
 
-// split takes a line apart; # begins a comment line.
+// split splits a line into arguments. A line that starts with # is a comment.
 func split(t *testing.T, line string) (argv []string) {
 	t.Helper()
 	line = strings.TrimSpace(line)
@@ -127,7 +126,7 @@ func split(t *testing.T, line string) (argv []string) {
 	return argv
 }
 
-// player is a connection that runs lines.
+// player is a connection that executes lines.
 type player struct {
 	*rig
 	run     func(*saga.Call) string
@@ -166,7 +165,7 @@ func (s *player) line(argv []string) string {
 	return s.after(s.run(s.call(argv)))
 }
 
-// after adds what blocked clients were answered because of a line.
+// after appends the replies that blocked clients received as a result of a line.
 func (s *player) after(out string) string {
 	s.settle()
 	for {
@@ -202,7 +201,7 @@ func (s *player) unwatch() {
 	s.watches = nil
 }
 
-// dump describes all keys, sorted.
+// dump returns a sorted description of all keys.
 func (r *rig) dump() string {
 	var lines []string
 	for i := range r.node.Env.Shards {
@@ -215,7 +214,7 @@ func (r *rig) dump() string {
 				}
 			}
 			if n := e.Waiting() + e.Watched(); n > 0 {
-				lines = append(lines, fmt.Sprintf("shard %d: %d waited for or watched", i, n))
+				lines = append(lines, fmt.Sprintf("shard %d: %d keys with waiters or watches", i, n))
 			}
 		})
 	}
@@ -223,7 +222,7 @@ func (r *rig) dump() string {
 	return strings.Join(lines, "\n")
 }
 
-// readers are the commands that show all of a value.
+// readers holds, for each type, a command that returns the whole value.
 var readers = map[keyspace.Kind][]string{
 	keyspace.String:    {"GET", ""},
 	keyspace.List:      {"LRANGE", "", "0", "-1"},
@@ -251,7 +250,7 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 	return fmt.Sprintf("%d %q %v %d %s", db, key, kind, expiry, value)
 }
 
-// agreeLibrary has the functions that testdata/agree.txt calls.
+// agreeLibrary defines the functions that testdata/agree.txt calls.
 const agreeLibrary = `#!lua name=agree
 redis.register_function('pay', function(keys, args) return {redis.call('DECRBY', keys[1], args[1]), redis.call('INCRBY', keys[2], args[1])} end)
 redis.register_function{function_name='look', flags={'no-writes'}, callback=function(keys) return redis.call('MGET', keys[1], 'payee') end}`

@@ -11,75 +11,75 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Grouper collects the calls that clients of one event loop make while others are under
-// way, and runs them as one saga, a group. So messages, locks and the decision cost as much
-// as for one call (group commit). It belongs to the loop's goroutine.
+// Batcher collects the calls that the clients of one event loop make while earlier calls are in progress, and runs them
+// as a single saga, called a batch. The calls share one set of messages, locks and one commit decision (group commit).
+// A Batcher must be used only on its loop's goroutine.
 type Batcher struct {
 	n           *Coordinators
 	queues      [numBatchKinds]batchQueue
-	lastHash    uint64 // the hash of the last call of a command that can be repeated
+	lastHash    uint64 // the hash of the latest call of a repeatable command
 	unbatchable unbatchableScripts
-	// queued counts the groups of repeats under way by the hash of their words.
+	// runningRepeats counts the running batches of repeated calls by the hash of their arguments.
 	runningRepeats map[uint64]int
 	free           []*instance
 	shards         shardAvailability
 }
 
-// kind is a kind of groups. Calls that only read share their keys' locks and take less time than others.
+// batchKind classifies batches. Reads are batched separately, because they share their locks and finish sooner than
+// writes.
 type batchKind uint8
 
 const (
-	planReads     batchKind = iota // of calls with plans that only read
-	planWrites                     // of others with plans
-	programReads                   // of calls with programs that only read
-	programWrites                  // of others with programs, none of which uses a key that another one writes
-	repeatedCalls                  // of calls with the same words
-	scriptCalls                    // of scripts that need only the keys that they declare
-	numBatchKinds                  // how many there are
-	unbatched     = numBatchKinds
+	planReads     batchKind = iota // read-only calls with plans
+	planWrites                     // other calls with plans
+	programReads                   // read-only calls with programs
+	programWrites                  // other calls with programs, none of which uses a key that another one writes
+	repeatedCalls                  // calls with identical arguments
+	scriptCalls                    // scripts that use only their declared keys
+	numBatchKinds
+	unbatched = numBatchKinds
 )
 
 const (
-	// maxGroup is how many calls a group has at most. maxGroupBytes is how many bytes their
-	// words, or their replies, should have. A call with more than maxGroupCall bytes of words
-	// gains nothing in a group.
+	// maxBatchCalls is the most calls in a batch, and maxBatchBytes is the soft limit on the size of their arguments or
+	// replies. A call with more than maxBatchedCallBytes of arguments gains nothing from batching.
 	maxBatchCalls       = 64
 	maxBatchBytes       = 256 << 10
 	maxBatchedCallBytes = 16 << 10
-	// A group of scripts takes no further one once it has maxScriptKeys keys, or maxScriptBytes bytes of words: their
+	// A batch of scripts is full once it has maxScriptKeys keys or maxScriptBytes of arguments, because all of its
 	// writes must fit into one workspace.
 	maxScriptKeys  = 256
 	maxScriptBytes = saga.MaxWorkspaceBytes / 2
-	// maxSpareGroups is how many ended groups are kept for their memory, and keptGroupBytes
-	// how much each may have.
+	// maxPooledBatches is how many finished batches are kept for reuse, and maxPooledBatchBytes is the most memory that
+	// each may hold.
 	maxPooledBatches    = 8
 	maxPooledBatchBytes = 2 << 20
 )
 
-// member is who waits for the reply to a call of a group.
+// batchMember identifies the recipient of the reply to one call of a batch.
 type batchMember struct {
 	driver Driver
 	ticket uint64
 }
 
-// group is the part of an instance for a group of calls.
+// batchState is the part of an instance that is used when the saga is a batch.
 type batchState struct {
-	queue        *batchQueue // nil: the saga is one call's
+	queue        *batchQueue // nil if the saga is a single call
 	batcher      *Batcher
 	members      []batchMember
 	calls        saga.Batch
-	keys         usedKeys // of changes
-	declaredKeys int      // keys of scripts
-	hash         uint64   // of the words of repeats
+	keys         usedKeys // for programWrites
+	declaredKeys int      // for scriptCalls
+	hash         uint64   // of the arguments, for repeatedCalls
 }
 
-// NewGrouper returns the grouper of an event loop.
+// NewBatcher returns a Batcher for one event loop.
 func (n *Coordinators) NewBatcher() *Batcher {
 	return &Batcher{n: n, runningRepeats: map[uint64]int{}}
 }
 
-// Add is Coordinators.Drive for a call that can run in a group, which Begin begins. It
-// returns false, and does nothing, if the call is to run by itself.
+// Add is like Coordinators.Drive, but adds the call to a batch that StartReady starts later. If the call cannot be
+// batched, Add does nothing and returns false.
 func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	k := g.kindOf(call)
 	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
@@ -96,7 +96,7 @@ func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	return true
 }
 
-// collect returns a new group, which a call will join.
+// newBatch returns an empty batch that is set up for the given call.
 func (g *Batcher) newBatch(k batchKind, call *saga.Call) *instance {
 	c := g.newInstance(&g.queues[k])
 	c.out.Proto = call.Out.Proto
@@ -114,7 +114,7 @@ func (g *Batcher) newBatch(k batchKind, call *saga.Call) *instance {
 	return c
 }
 
-// kind returns the kind of groups that the call may be in.
+// kindOf returns the kind of batch that the call can join, or unbatched.
 func (g *Batcher) kindOf(call *saga.Call) batchKind {
 	if ok, readOnly := g.n.env.CanBatch(call); ok {
 		if readOnly {
@@ -127,7 +127,7 @@ func (g *Batcher) kindOf(call *saga.Call) batchKind {
 			*left--
 			return unbatched
 		}
-		if g.n.env.Monitored.Load() { // which would show a script twice if its group fell apart
+		if g.n.env.Monitored.Load() { // MONITOR would show a script twice if its batch were split.
 			return unbatched
 		}
 		return scriptCalls
@@ -160,7 +160,7 @@ func hashArgs(call *saga.Call) uint64 {
 	return h.Sum64()
 }
 
-// usedKeys are the keys of the calls of a group.
+// usedKeys holds the hashes of the keys that the calls of a batch use.
 type usedKeys []usedKey
 
 type usedKey struct {
@@ -168,17 +168,19 @@ type usedKey struct {
 	writes bool
 }
 
-// add adds a call's keys.
+// add appends the keys of a call.
 func (u usedKeys) add(call *saga.Call) usedKeys {
 	var scratch [8]command.KeyPos
-	keys, _ := command.Keys(call.Cmd, call.Args, scratch[:0]) // with an error the call replies with that, and uses none
+	// On error, the call replies with that error and uses no keys.
+	keys, _ := command.Keys(call.Cmd, call.Args, scratch[:0])
 	for _, k := range keys {
 		u = append(u, usedKey{maphash.Bytes(hashSeed, call.Args[k.Pos]), k.Access&command.RO == 0})
 	}
 	return u
 }
 
-// admits tells whether a call uses no key that the others write, and writes none that they use.
+// compatibleWith reports whether the call neither uses a key that the batch writes nor writes a key that the batch
+// uses.
 func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	var scratch [8]usedKey
 	for _, k := range usedKeys(scratch[:0]).add(call) {
@@ -189,13 +191,13 @@ func (u usedKeys) compatibleWith(call *saga.Call) bool {
 	return true
 }
 
-// repeats tells whether the call has the same words as those of the group.
+// hasSameArgs reports whether the call is identical to the calls in the batch.
 func (c *instance) hasSameArgs(call *saga.Call) bool {
 	first := &c.calls.Calls[0]
 	return first.Cmd == call.Cmd && slices.EqualFunc(first.Args[1:], call.Args[1:], bytes.Equal)
 }
 
-// fits tells whether a group of this kind has room for the call.
+// fits reports whether the call can be added to this batch of kind k.
 func (c *instance) fits(k batchKind, call *saga.Call) bool {
 	switch {
 	case len(c.members) >= c.queue.maxCalls, c.args.Size() >= maxBatchBytes, c.ownCall.DB != call.DB, c.out.Proto != call.Out.Proto:
@@ -210,7 +212,7 @@ func (c *instance) fits(k batchKind, call *saga.Call) bool {
 	return true
 }
 
-// size returns how many bytes the words of a call have.
+// argBytes returns the total size of a call's arguments, including those of its queued commands.
 func argBytes(call *saga.Call) (n int) {
 	for _, w := range call.Args {
 		n += len(w)
@@ -223,7 +225,7 @@ func argBytes(call *saga.Call) (n int) {
 	return n
 }
 
-// join adds a copy of the call to a group of this kind.
+// addCall adds a copy of the call to this batch of kind k.
 func (c *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
 	switch c.members = append(c.members, m); k {
 	case programWrites:
@@ -233,11 +235,12 @@ func (c *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
 	}
 	n := len(c.calls.Calls)
 	if n < cap(c.calls.Calls) {
-		c.calls.Calls = c.calls.Calls[:n+1] // with the memory of an earlier call's queue
+		c.calls.Calls = c.calls.Calls[:n+1] // Reuse the queue of an earlier call.
 	} else {
 		c.calls.Calls = append(c.calls.Calls, saga.Call{})
 	}
-	call.CloneInto(&c.calls.Calls[n], &c.args, &c.out) // which is empty, and all have the same protocol
+	// c.out is still empty, and all calls use the same protocol version.
+	call.CloneInto(&c.calls.Calls[n], &c.args, &c.out)
 }
 
 func (g *Batcher) newInstance(queue *batchQueue) *instance {
@@ -251,7 +254,7 @@ func (g *Batcher) newInstance(queue *batchQueue) *instance {
 	return c
 }
 
-// hand gives each member its reply.
+// distributeReplies gives each member of the batch its reply.
 func (c *instance) distributeReplies(out []byte) {
 	if c.coordinator.Failed() || reply.Is(out, errUnknown) {
 		c.failBatch(out)
@@ -270,9 +273,9 @@ func (c *instance) distributeReplies(out []byte) {
 	c.queue.maxCalls = max(1, min(2*c.queue.maxCalls, maxBatchCalls, maxBatchBytes*len(c.members)/max(1, len(out))))
 }
 
-// apart ends a group whose saga has failed. If nothing was done, each call runs again by
-// itself, as another one may have caused the failure. Else all members get the error. They
-// also do if the node may not serve any more, as it must begin nothing then.
+// failBatch handles a batch whose saga has failed. If the saga had no effect, each call is retried individually,
+// because another call may have caused the failure. Otherwise every member gets the error. The same applies if the node
+// is fenced, because it must not start anything then.
 func (c *instance) failBatch(out []byte) {
 	if saga.HadNoEffect(out) && !c.fenced {
 		c.splitBatch()
@@ -283,7 +286,7 @@ func (c *instance) failBatch(out []byte) {
 	}
 }
 
-// scatter makes each call of a group run by itself.
+// splitBatch runs each call of the batch individually.
 func (c *instance) splitBatch() {
 	inOrder := c.queue == &c.batcher.queues[repeatedCalls] || c.queue == &c.batcher.queues[scriptCalls]
 	for i, m := range c.members {
@@ -297,21 +300,21 @@ func (c *instance) splitBatch() {
 	}
 }
 
-// keep keeps the group's memory from being used again, as its calls are in it.
+// pin prevents reuse of the batch's memory, which still holds calls that are about to run.
 func (c *instance) pin() {
 	c.n.mu.Lock()
 	c.refs++
 	c.n.mu.Unlock()
 }
 
-// drive makes one call of a group run by itself.
+// driveMember runs call i of the batch individually.
 func (c *instance) driveMember(i int) {
 	c.pin()
 	m, call := c.members[i], &c.calls.Calls[i]
 	m.driver.Post(func() { c.n.Drive(m.driver, m.ticket, call, m.driver.Post) })
 }
 
-// dismiss keeps the memory of a group that has ended.
+// recycleBatch removes a finished batch from its queue and keeps it for reuse if possible.
 func (c *instance) recycleBatch(referenced bool) {
 	c.queue.running = slices.DeleteFunc(c.queue.running, func(o *instance) bool { return o == c })
 	if queued := c.batcher.runningRepeats; c.queue == &c.batcher.queues[repeatedCalls] {

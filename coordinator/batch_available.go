@@ -15,7 +15,7 @@ const maxKeptKeyPositions = 1024
 // itself, because it would delay or fail the other calls of the batch. It belongs to one event loop.
 type shardAvailability struct {
 	topo      *topology.Topology
-	primaries []*topology.Member // The other members that have shards in dir.
+	primaries []*topology.Member // the other members that are primaries in topo
 	keys      []command.KeyPos
 }
 

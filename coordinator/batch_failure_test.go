@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// newGroupRig is a peerRig of which all nodes are up, and a loop with a group of two
-// calls under way that need a shard of node 2.
+// newBatchRig returns a peer rig whose nodes are all up, and a loop that is running a batch of two calls that need a
+// shard of node 2.
 func newBatchRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	t.Helper()
 	r, p := newPeerRig(t)
@@ -23,24 +23,24 @@ func newBatchRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	g.queues[planReads].maxCalls = 2
 	for ticket := range uint64(2) {
 		if !g.Add(l, ticket, r.call([]string{"MGET", r.nameAt(localShard), r.nameAt(remoteShard)})) {
-			t.Fatal("the call is to be by itself")
+			t.Fatal("the call was not batched")
 		}
 	}
 	g.StartReady(r.now)
-	if messages := p.drain(); !slices.Equal(messages, []string{"order 0 to node 2"}) {
-		t.Fatalf("said %q", messages)
+	if messages := p.drain(); !slices.Equal(messages, []string{"request 0 to node 2"}) {
+		t.Fatalf("sent %q", messages)
 	}
 	return r, p, l
 }
 
-// turn runs what was posted to the loop.
+// runPosted runs the functions that were posted to the loop.
 func (l *loop) runPosted() {
 	for len(l.posted) > 0 {
 		(<-l.posted)()
 	}
 }
 
-// A group that fails for another's sake is carried out call by call.
+// The calls of a failed batch are retried individually, because only one of them may be at fault.
 func TestFailedBatchIsRetriedIndividually(t *testing.T) {
 	r, p, l := newBatchRig(t)
 	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.requests[0].Saga, From: 2, Attempt: p.requests[0].Attempt, Round: 1})
@@ -51,7 +51,7 @@ func TestFailedBatchIsRetriedIndividually(t *testing.T) {
 	}
 }
 
-// One that fails as its node may not serve any more is not begun anew.
+// A batch that fails because its node is fenced is not retried.
 func TestFencedBatchIsNotRetried(t *testing.T) {
 	r, p, l := newBatchRig(t)
 	r.sagas.Fence()
@@ -59,8 +59,8 @@ func TestFencedBatchIsNotRetried(t *testing.T) {
 	if !l.done || !saga.HadNoEffect(l.out) {
 		t.Errorf("replied %q", l.out)
 	}
-	if messages := p.drain(); !slices.Equal(messages, []string{"order 2 to node 2"}) {
-		t.Errorf("said %q", messages)
+	if messages := p.drain(); !slices.Equal(messages, []string{"request 2 to node 2"}) {
+		t.Errorf("sent %q", messages)
 	}
 }
 

@@ -7,11 +7,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// The calls of a client's pipeline that may use the same keys must run in their order. So each waits until the one before
-// it has its reply, but for calls with the same words and for scripts: those run in one group, one after the other.
+// Pipelined calls of one client that may use the same keys must run in order, so each normally waits for the reply to
+// the previous one. Identical calls and scripts are exceptions, because they can run sequentially within one batch.
 
-// Follows tells whether a call can join the group that has the client's last one, behind it. If so, and the client's other
-// calls under way use none of its keys, Join must be called for it before anything else happens on the loop.
+// CanAddOrdered reports whether the call can join the batch that holds the client's previous call and run after it. If
+// it can, and no other pending call of the client uses its keys, the caller must call AddOrdered before anything else
+// happens on the loop.
 func (g *Batcher) CanAddOrdered(d Driver, call *saga.Call) bool {
 	k := g.orderedKind(call)
 	if k == unbatched {
@@ -22,13 +23,14 @@ func (g *Batcher) CanAddOrdered(d Driver, call *saga.Call) bool {
 		g.shards.allows(g.n, call)
 }
 
-// Join is Add for a call that Follows.
+// AddOrdered is like Add, for a call that CanAddOrdered has accepted.
 func (g *Batcher) AddOrdered(d Driver, ticket uint64, call *saga.Call) {
 	k := g.orderedKind(call)
 	g.queues[k].collecting.addCall(k, batchMember{d, ticket}, call)
 }
 
-// inOrder returns the kind of groups in which the call may run behind others.
+// orderedKind returns the kind of batch in which the call can run after earlier calls of its client, or unbatched if
+// there is none.
 func (g *Batcher) orderedKind(call *saga.Call) batchKind {
 	switch env := g.n.env; {
 	case argBytes(call) > maxBatchedCallBytes:
@@ -40,32 +42,34 @@ func (g *Batcher) orderedKind(call *saga.Call) batchKind {
 	return unbatched
 }
 
-// unfit has, by the hash of a script, how many of its calls are to run by themselves, as one has ended a group.
+// unbatchableScripts counts, by script hash, how many more calls of a script must run unbatched because the script
+// broke up a batch.
 type unbatchableScripts [256]uint16
 
-// unfitFor is how many those are. So groups that come to nothing cost a script that never fits a few percent.
+// unbatchedCalls is the initial value of such a count. It limits the cost of failed batches to a few percent for a
+// script that can never be batched.
 const unbatchedCalls = 4096
 
 func (u *unbatchableScripts) counter(call *saga.Call) *uint16 {
 	return &u[uint8(maphash.Bytes(hashSeed, call.Args[1]))]
 }
 
-// inTurn drives one client's calls of a group that has fallen apart one after the other.
+// sequentialDriver runs one client's calls from a split batch, one at a time.
 type sequentialDriver struct {
 	Driver
 	c *instance
-	i int // the call that runs
+	i int // the index of the running call
 }
 
 // Done implements Driver.
 func (t *sequentialDriver) Done(ticket uint64, out []byte) {
 	if n := slices.IndexFunc(t.c.members[t.i+1:], func(m batchMember) bool { return m.driver == t.Driver }); n >= 0 {
-		defer t.c.driveSequentially(t.i + 1 + n) // also after a panic, as nobody else would
+		defer t.c.driveSequentially(t.i + 1 + n) // Deferred so that the next call starts even after a panic.
 	}
 	t.Driver.Done(ticket, out)
 }
 
-// driveInTurn makes a client's calls of a group run by themselves, from the group's i-th on.
+// driveSequentially runs one client's calls from the batch individually and in order, starting with call i.
 func (c *instance) driveSequentially(i int) {
 	m, call := c.members[i], &c.calls.Calls[i]
 	m.driver.Post(func() { c.n.Drive(&sequentialDriver{m.driver, c, i}, m.ticket, call, m.driver.Post) })

@@ -6,35 +6,37 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// When a group begins. The later it does, the more calls share its messages, and the fewer groups meet at locks. But
-// its clients wait meanwhile. So a group waits only for those under way, and only for GroupPatience.
+// The later a batch starts, the more calls share its messages and the fewer batches contend for locks, but the longer
+// its clients wait. A batch therefore waits only while other batches are running, and for at most MaxBatchDelayMillis
+// for each of them.
 
 const (
-	// maxRunning is how many groups of a kind a loop has under way while the next one collects.
+	// maxRunningBatches is how many batches of one kind an event loop runs while the next one collects calls.
 	maxRunningBatches = 2
-	// fewCalls is up to how many calls may be under way for the next group to begin at any size, as under a light load.
-	// With more it waits until it has twice as many. (Three nodes with copies, MSET of 10 keys by 50 clients: 0.84 x CPU.)
+	// lightLoadCalls is the number of running calls up to which the next batch starts regardless of its size. With more
+	// running calls, it waits until it holds twice as many. This was measured to cut CPU usage by 16% for MSET of 10
+	// keys from 50 clients on three replicated nodes.
 	lightLoadCalls = 4
-	// GroupPatience is for how many milliseconds a group under way holds others back, and a full one is held back. One that
-	// takes longer waits for somebody else's lock, a slow disk or a distant node.
+	// MaxBatchDelayMillis is the longest time that a running batch holds others back, and the longest time that a full
+	// batch is held back. A batch that takes longer is waiting for another saga's lock, a slow disk or a distant node.
 	MaxBatchDelayMillis = 50
 )
 
-// groups are those of one kind.
+// batchQueue holds the batches of one kind.
 type batchQueue struct {
-	collecting *instance   // the group that collects calls, nil: there is none
-	full       []*instance // groups that take no more calls and have not begun, the oldest first
-	running    []*instance // groups under way that may still hold others back
-	maxCalls   int         // how many calls the next group may have, 0: one
+	collecting *instance   // the batch that accepts calls, or nil
+	full       []*instance // full batches that have not started, oldest first
+	running    []*instance // running batches that may still hold others back
+	maxCalls   int         // the size limit of the next batch; 0 means 1
 }
 
-// Waits tells whether a group waits for Begin or Refuse.
+// Pending reports whether any batch is waiting for StartReady or Reject.
 func (g *Batcher) Pending() bool {
 	return slices.ContainsFunc(g.queues[:], func(queue batchQueue) bool { return queue.collecting != nil })
 }
 
-// Begin begins the groups whose time has come. It is to be called at the end of each turn of the loop, with the time in
-// Unix milliseconds, and while any Waits at least once in GroupPatience.
+// StartReady starts the batches that need not wait any longer. It must be called at the end of each event loop
+// iteration, and at least every MaxBatchDelayMillis while Pending reports true. The time now is in Unix milliseconds.
 func (g *Batcher) StartReady(now int64) {
 	for k := range numBatchKinds {
 		queue := &g.queues[k]
@@ -57,8 +59,9 @@ func (g *Batcher) StartReady(now int64) {
 	}
 }
 
-// load returns how many groups under way hold others back, and their calls. Groups with plans do so while they wait at
-// locks, too: they have so many keys that they mostly wait for each other, and further ones would add to that.
+// load returns the number of running batches that hold others back, and the number of their calls. Batches of plans
+// count even while they wait for locks: they have so many keys that they mostly wait for each other, and more batches
+// would only add contention.
 func (q *batchQueue) load(k batchKind, now int64) (batches, calls int) {
 	q.running = slices.DeleteFunc(q.running, func(c *instance) bool {
 		return c.overdue(now) || k > planWrites && c.coordinator.WaitsForLocks()
@@ -69,7 +72,7 @@ func (q *batchQueue) load(k batchKind, now int64) (batches, calls int) {
 	return len(q.running), calls
 }
 
-// overdue tells whether a group has waited, or run, for GroupPatience, or the clock was set back.
+// overdue reports whether the batch has been waiting or running for MaxBatchDelayMillis, or the clock was set back.
 func (c *instance) overdue(now int64) bool {
 	return now-c.ownCall.Now >= MaxBatchDelayMillis || now < c.ownCall.Now
 }
@@ -83,7 +86,7 @@ func (g *Batcher) start(c *instance, now int64) {
 	g.n.launch(c)
 }
 
-// Refuse answers all collected calls with an error, as the node may not serve any more.
+// Reject replies with an error to all calls that have not started. It is called when the node may no longer serve.
 func (g *Batcher) Reject(reason reply.Error) {
 	for k := range g.queues {
 		queue := &g.queues[k]

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// stuckLoop is a loop whose calls on the key "held" wait for the lock of an older saga.
+// stuckLoop is an event loop whose calls on the key "held" wait for the lock of an older saga.
 type stuckLoop struct {
 	*batchLoop
 	r       *rig
@@ -36,7 +36,8 @@ func (l *stuckLoop) task(kind engine.TaskKind) {
 	})
 }
 
-// turn takes so many calls that set a key, lets time pass, and tells whether all groups have begun then.
+// iterate adds the given number of calls that set key, advances the clock, and reports whether all batches have
+// started.
 func (l *stuckLoop) iterate(calls int, key string, millis int64) bool {
 	for range calls {
 		l.tickets++
@@ -49,30 +50,30 @@ func (l *stuckLoop) iterate(calls int, key string, millis int64) bool {
 
 func TestBatchStartsImmediatelyUnderLightLoad(t *testing.T) {
 	if l := newStuckLoop(t); !l.iterate(lightLoadCalls, "held", 0) || !l.iterate(1, "free", 0) {
-		t.Error("a call waits for a few others")
+		t.Error("a call is delayed under light load")
 	}
 }
 
 func TestBatchCollectsUnderLoad(t *testing.T) {
 	l := newStuckLoop(t)
 	if !l.iterate(8, "held", 0) || l.iterate(15, "free", 0) || !l.iterate(1, "free", 0) {
-		t.Error("the second group does not begin when it has twice the calls of the first")
+		t.Error("the second batch does not start exactly when it has twice the calls of the first")
 	}
 }
 
-// TestGroupsAreNotHeldBackForLong: neither full groups nor the one that collects wait long for those that are stuck.
+// Neither full batches nor the collecting one wait long for batches that are stuck.
 func TestBatchDelayIsBounded(t *testing.T) {
 	l := newStuckLoop(t)
 	if l.iterate(5*maxBatchCalls, "held", 0); len(l.g.queues[planWrites].running) != maxRunningBatches {
-		t.Fatalf("%d full groups are under way", len(l.g.queues[planWrites].running))
+		t.Fatalf("%d full batches are running", len(l.g.queues[planWrites].running))
 	}
 	if l.iterate(1, "free", MaxBatchDelayMillis-1); len(l.g.queues[planWrites].running) != maxRunningBatches {
-		t.Fatal("a further group has begun early")
+		t.Fatal("another batch started too early")
 	}
 	if l.iterate(0, "", 1); len(l.g.queues[planWrites].full) > 0 {
-		t.Error("full groups are still held back")
+		t.Error("full batches are still held back")
 	}
 	if !l.iterate(0, "", MaxBatchDelayMillis) {
-		t.Error("the last group is still held back")
+		t.Error("the last batch is still held back")
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// company is a loop whose clients' calls are grouped.
+// batchLoop is a Driver for batched calls.
 type batchLoop struct {
 	posted chan func()
 	out    map[uint64]string
@@ -27,7 +27,7 @@ func (c *batchLoop) Post(f func())                                             {
 func (*batchLoop) IsLoop(any) bool                                             { return false }
 func (c *batchLoop) Done(ticket uint64, out []byte)                            { c.out[ticket] += string(out) }
 
-// await lets the loop run until so many replies are there.
+// await runs the loop until n replies have arrived.
 func (c *batchLoop) await(r *rig, g *Batcher, n int) {
 	t := r.t
 	t.Helper()
@@ -39,18 +39,18 @@ func (c *batchLoop) await(r *rig, g *Batcher, n int) {
 		case f := <-c.posted:
 			f()
 		case <-deadline:
-			t.Fatalf("%d of %d replies came: %v", len(c.out), n, c.out)
+			t.Fatalf("got %d of %d replies: %v", len(c.out), n, c.out)
 		}
 	}
 }
 
-// group carries calls out together, and returns their replies.
+// runBatched runs the calls through a Batcher and returns their replies.
 func (r *rig) runBatched(g *Batcher, calls ...*saga.Call) (replies []string) {
 	t := r.t.(*testing.T)
 	c := newBatchLoop()
 	for i, call := range calls {
 		if !g.Add(c, uint64(i), call) {
-			t.Fatalf("%q was not grouped", call.Args)
+			t.Fatalf("%q was not batched", call.Args)
 		}
 	}
 	c.await(r, g, len(calls))
@@ -61,7 +61,7 @@ func (r *rig) runBatched(g *Batcher, calls ...*saga.Call) (replies []string) {
 	return replies
 }
 
-// TestGrouped: a call that is grouped leaves what one leaves that an actor runs.
+// A batched call has the same results as one that an actor runs.
 func TestBatchedMatchesActor(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	g, batched := b.sagas.NewBatcher(), 0
@@ -74,17 +74,17 @@ func TestBatchedMatchesActor(t *testing.T) {
 		return text
 	})
 	if batched < 10 {
-		t.Errorf("only %d calls were grouped", batched)
+		t.Errorf("only %d calls were batched", batched)
 	}
 }
 
-// together are calls that one group carries out.
+// planBatches holds lists of calls that each form one batch.
 var planBatches = [][]string{
 	{"MSET a 1 b 2 c 3", "DEL a nosuch", "MSET a 1 odd", "EXEC", "UNLINK b", "MSET a 5 l 6", "DEL nosuch"},
 	{"MGET a b c l", "EXISTS a b c a", "TOUCH a nosuch", "EXEC", "MGET nosuch", "MGET a a"},
 }
 
-// TestGroup: calls in company have the replies that they have one after the other.
+// The calls of a batch get the same replies as sequential calls.
 func TestBatchMatchesSequential(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	g := b.sagas.NewBatcher()
@@ -107,7 +107,7 @@ func TestBatchMatchesSequential(t *testing.T) {
 			calls = append(calls, make(b))
 		}
 		if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
-			t.Errorf("replies %q\n    want %q", got, wanted)
+			t.Errorf("got replies %q\n want %q", got, wanted)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
 			t.Errorf("the states differ:\n%s\n\n%s", da, db)
@@ -115,8 +115,8 @@ func TestBatchMatchesSequential(t *testing.T) {
 	}
 }
 
-// TestGroupsOfOneKind: calls of another database, or another version of the protocol,
-// and those that are too many or too large are another group's, or none's.
+// Calls with a different database or RESP version, and calls beyond the size limit of a batch, go into separate
+// batches. Oversized calls are not batched at all.
 func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 	r := newRig(t, 5)
 	g, c := r.sagas.NewBatcher(), newBatchLoop()
@@ -126,7 +126,7 @@ func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 	resp3.Out.Proto = 3
 	large.Args[1] = make([]byte, maxBatchedCallBytes+1)
 	if g.Add(c, 9, large) || g.Add(c, 9, r.call(fields("SORT a"))) {
-		t.Error("calls were grouped that must be by themselves")
+		t.Error("calls that must run alone were batched")
 	}
 	g.queues[planReads].maxCalls = 2
 	for i, call := range []*saga.Call{r.call(fields("MGET a b")), other, resp3, r.call(fields("MGET b")), r.call(fields("MGET a")), r.call(fields("MGET b a"))} {
@@ -140,18 +140,18 @@ func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 	}
 	r.drain(c.posted)
 	if running := g.queues[planReads].running; len(running) != 0 {
-		t.Errorf("%d groups run", len(running))
+		t.Errorf("%d batches are still running", len(running))
 	}
 }
 
 func fields(line string) []string { return strings.Fields(line) }
 
-// tripwire makes a shard panic when a key of it expires.
+// panicOnExpiry makes a shard panic whenever one of its keys expires.
 type panicOnExpiry struct{}
 
 func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 
-// TestGroupFallsApart: what one call ends in is not the others' matter.
+// The failure of one call in a batch does not affect the others.
 func TestBatchIsolatesFailure(t *testing.T) {
 	r := newRig(t, 5)
 	bad := "bad"
@@ -164,14 +164,14 @@ func TestBatchIsolatesFailure(t *testing.T) {
 	g.queues[planWrites].maxCalls = maxBatchCalls
 	got := r.runBatched(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}), r.call(fields("DEL a nosuch")))
 	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrRolledBack) || got[2] != ":1" {
-		t.Errorf("replies %q", got)
+		t.Errorf("got replies %q", got)
 	}
 	if got := r.submit(r.call(fields("MGET a b c"))); got != "*3 $-1 $1 2 $-1" {
-		t.Errorf("then %q", got)
+		t.Errorf("final values: %q", got)
 	}
 }
 
-// TestGroupIsRefused: what was grouped is not begun by a node that may not serve.
+// A node that may not serve rejects the calls that it has collected.
 func TestBatcherReject(t *testing.T) {
 	r := newRig(t, 5)
 	g, c := r.sagas.NewBatcher(), newBatchLoop()
@@ -179,19 +179,19 @@ func TestBatcherReject(t *testing.T) {
 	g.Add(c, 2, r.call(fields("MSET a 1 b 2")))
 	g.Reject(saga.ErrDown)
 	if want := "-" + string(saga.ErrDown) + "\r\n"; c.out[1] != want || c.out[2] != want || g.Pending() {
-		t.Errorf("replies %v", c.out)
+		t.Errorf("got replies %v", c.out)
 	}
 }
 
-// TestNotRepeated: a SORT may take long, and then leaves its event loop by itself.
+// SORT is not batched, because it may take long and leave its event loop.
 func TestSortIsNotBatched(t *testing.T) {
 	r := newRig(t, 5)
 	if r.sagas.NewBatcher().Add(newBatchLoop(), 1, r.call(fields("SORT l"))) {
-		t.Error("it was grouped")
+		t.Error("SORT was batched")
 	}
 }
 
-// TestGroupTakesLong: calls of a group that take long leave the event loop, and all of them are answered.
+// Batched calls that take long leave the event loop, and all of them get their replies.
 func TestLongBatchedCallsEscalate(t *testing.T) {
 	r := newRig(t, 5)
 	r.submit(r.call([]string{"MSET", "large", strings.Repeat("0123456789", 200_000)}))
@@ -200,13 +200,12 @@ func TestLongBatchedCallsEscalate(t *testing.T) {
 	one := r.submit(r.call(fields("DUMP large")))
 	for i, got := range r.runBatched(g, r.call(fields("DUMP large")), r.call(fields("DUMP large"))) {
 		if got != one {
-			t.Errorf("reply %d has %d bytes, not %d", i, len(got), len(one))
+			t.Errorf("reply %d has %d bytes, want %d", i, len(got), len(one))
 		}
 	}
 }
 
-// TestRepeated: calls with the same words that one saga carries out have the replies, and leave what they leave, one
-// after the other.
+// A batch of identical calls gives the same replies and the same final state as sequential calls.
 func TestRepeatedMatchesSequential(t *testing.T) {
 	for _, line := range []string{
 		"RPOPLPUSH l other", "LMOVE l other LEFT RIGHT", "LMOVE l nosuch RIGHT RIGHT", "RPOPLPUSH nosuch l", "RPOPLPUSH l a", "RPOPLPUSH a l",
@@ -226,7 +225,7 @@ func TestRepeatedMatchesSequential(t *testing.T) {
 			calls = append(calls, b.call(fields(line)))
 		}
 		if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
-			t.Errorf("%s: replies %q\n    want %q", line, got, wanted)
+			t.Errorf("%s: got replies %q\n want %q", line, got, wanted)
 		}
 		if da, db := a.dump(), b.dump(); da != db {
 			t.Errorf("%s: the states differ:\n%s\n\n%s", line, da, db)
@@ -234,7 +233,7 @@ func TestRepeatedMatchesSequential(t *testing.T) {
 	}
 }
 
-// stumble makes a shard panic once when a key of it expires.
+// panicOnceOnExpiry makes a shard panic the first time that one of its keys expires.
 type panicOnceOnExpiry struct{ done bool }
 
 func (s *panicOnceOnExpiry) Expired(*keyspace.Key) {
@@ -244,8 +243,7 @@ func (s *panicOnceOnExpiry) Expired(*keyspace.Key) {
 	}
 }
 
-// TestRepeatedInTurn: calls with the same words run in their order also if their group falls apart, as they may be one
-// client's.
+// Identical calls run in order even if their batch is split, because they may come from one client.
 func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
 	r := newRig(t, 5)
 	r.submit(r.call(fields("EXEC"), fields("RPUSH l 1 2 3 4 5 6 7 8 9"), fields("SET gone x PX 10")))
@@ -258,8 +256,8 @@ func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
 	for range 8 {
 		calls = append(calls, r.call(fields("LMOVE l gone LEFT RIGHT")))
 	}
-	g.lastHash = hashArgs(calls[0]) // so that the first one is in the group, too
+	g.lastHash = hashArgs(calls[0]) // Make the first call join the batch too.
 	if got := r.runBatched(g, calls...); !slices.Equal(got, strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
-		t.Errorf("replies %q", got)
+		t.Errorf("got replies %q", got)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// The time that a script waits for another node does not count towards busy-reply-threshold, but the time that it
-// executes afterwards does, and SCRIPT KILL then ends it.
+// The time that a script spends waiting for another node does not count toward busy-reply-threshold. The time that it
+// executes afterward does, and SCRIPT KILL then kills it.
 func TestWaitingScriptIsNotBusy(t *testing.T) {
 	r, peers := newPeerRig(t)
 	const threshold = 1000
@@ -46,6 +46,6 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 	running.KillSlow(saga.EvalScript)
 	r.waitFor("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied; !strings.Contains(got, "killed") {
-		t.Errorf("the script is answered %q", got)
+		t.Errorf("the script replied %q", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// BenchmarkContended is MSET of ten keys on four shards from four goroutines,
-// inline where the mailboxes can be acquired; msgs/op is the share that went by messages.
+// BenchmarkContended runs MSET of ten keys on four shards from four goroutines, inline whenever the mailboxes can be
+// locked. The metric msgs/op is the fraction of calls that needed a coordinator.
 func BenchmarkContended(b *testing.B) {
 	const goroutines = 4
 	r := newRig(b, 4)

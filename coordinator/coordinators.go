@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Coordinators runs a node's calls that go by messages. It also has the node's participants
-// in the sagas of all nodes.
+// Coordinators runs the coordinated sagas of a node's clients. It also hosts the node's participants in the sagas of
+// all nodes. It is safe for concurrent use.
 type Coordinators struct {
 	env          *saga.Env
 	runtime      Runtime
@@ -20,23 +20,23 @@ type Coordinators struct {
 
 	mu       sync.Mutex
 	live     map[engine.SagaID]*instance
-	waiters  map[engine.SagaID]*engine.Waiter // of blocked calls, see Await
-	inDoubt  []engine.SagaID                  // the last maxFailed sagas whose participants were left to decide
-	lastTick int64                            // Unix milliseconds of the last tick
+	waiters  map[engine.SagaID]*engine.Waiter // waiters of blocked calls; see RegisterWaiter
+	inDoubt  []engine.SagaID                  // the last maxInDoubt sagas whose outcome was left to their participants
+	lastTick int64                            // Unix milliseconds
 
 	instancePool sync.Pool // of *instance
 }
 
-// maxFailed bounds how many sagas are remembered whose participants were left to decide: by a defect, or as others
-// were down.
+// maxInDoubt limits how many sagas are remembered whose outcome was left to their participants, either because of a bug
+// or because other nodes were down.
 const maxInDoubt = 4096
 
-// Submit carries out a call, which must own its memory (Call.Own) and have Post.
-// It calls done once, on any goroutine, when the reply is in call.Out. If call.Block
-// was called the reply is empty: the client is answered through that.
+// Submit starts a saga for a call. The call must own its memory (see Call.Clone) and have Post set. Submit calls done
+// once, on any goroutine, when the reply is in call.Out. If call.Block was called, that reply is empty and the client
+// is answered through its waiter instead.
 //
-// With a Driver the caller's event loop drives the saga, so that its first orders leave before the loop's later commands
-// do. With nil an actor does.
+// If d is not nil, the caller's event loop drives the saga, so that its first requests are sent before the loop's later
+// commands. Otherwise an actor drives it.
 func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 	c := &instance{n: n, id: n.env.NewID(call.Now), call: call, done: done}
 	if c.driver = d; d != nil {
@@ -46,8 +46,8 @@ func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 	n.start(c, nil)
 }
 
-// Handoff returns the function Handoff of a blocked call's waiter. When one of its keys
-// is ready, that function runs the call again, as the saga id. done is as Submit's.
+// Handoff returns the Handoff function for the waiter of a blocked call. When one of the call's keys becomes ready,
+// that function runs the call again as the saga id. It calls done as Submit does.
 func (n *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64) {
 	return func(db int, key []byte, position uint64) {
 		handed := &saga.Handoff{Shard: n.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
@@ -55,7 +55,7 @@ func (n *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) f
 	}
 }
 
-// Live returns how many sagas and participants of this node have not ended.
+// Live returns the number of sagas and participants on this node that have not ended.
 func (n *Coordinators) Live() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -64,11 +64,12 @@ func (n *Coordinators) Live() int {
 	return live
 }
 
-// beatMillis is how often coordinators look for lost answers, in milliseconds. On this node
-// none is lost, but a wound may come before its coordinator can take it.
+// tickMillis is the interval at which coordinators check for lost responses. Local responses are never lost, but a
+// wound may arrive before its coordinator can handle it.
 const tickMillis = 100
 
-// Tick is to be called about every beatMillis, with the time in Unix milliseconds.
+// Tick drives retransmissions and timeouts. It must be called about every tickMillis, with the time in Unix
+// milliseconds.
 func (n *Coordinators) Tick(now int64) {
 	n.mu.Lock()
 	due := now-n.lastTick >= tickMillis || now < n.lastTick
@@ -83,21 +84,21 @@ func (n *Coordinators) Tick(now int64) {
 	}
 }
 
-// Stir makes sagas send again to shards that have moved. It is to be called when there is a
-// new directory.
+// Resend makes sagas repeat their unanswered requests, which reroutes them if their shards have moved. It must be
+// called whenever the topology changes.
 func (n *Coordinators) Resend() {
 	n.each(func(c *instance) {
-		if c.ticks++; c.ticks > 1 { // one that has just begun waits for nothing yet
+		if c.ticks++; c.ticks > 1 { // A saga that has just started has nothing to resend yet.
 			c.enqueue(tickMsg{})
 		}
 	})
 }
 
-// Abandon unwinds the programs of all sagas, each of which has a goroutine. It is for the simulator, whose processes crash while
-// the program goes on. Nothing may use n any more.
+// Abandon unwinds the programs of all sagas, which releases their goroutines. It is for the simulator, in which a node
+// can crash while the Go program keeps running. The Coordinators must not be used afterward.
 func (n *Coordinators) Abandon() { n.each(func(c *instance) { c.coordinator.Abandon() }) }
 
-// each calls f with all sagas that have not ended, the oldest first.
+// each calls f for every live saga, oldest first.
 func (n *Coordinators) each(f func(*instance)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,7 +120,7 @@ func (n *Coordinators) register(c *instance) {
 	n.mu.Unlock()
 }
 
-// forget makes the node forget a saga that has ended.
+// unregister removes a saga that has ended from the node.
 func (c *instance) unregister() {
 	c.n.mu.Lock()
 	offers := c.unregisterLocked(c.coordinator.InDoubt())
@@ -127,7 +128,7 @@ func (c *instance) unregister() {
 	c.n.declineOffers(offers)
 }
 
-// giveUp ends a coordinator that has panicked maxCrashes times. Its participants decide among
+// dropFailed removes a coordinator that has panicked maxPanics times. Its participants decide the outcome among
 // themselves.
 func (n *Coordinators) dropFailed(c *instance) {
 	n.mu.Lock()
@@ -136,15 +137,16 @@ func (n *Coordinators) dropFailed(c *instance) {
 	n.declineOffers(offers)
 }
 
-// decline gives keys back that a saga was offered while it ran, and has not ended itself, so that others need not wait
-// for a reminder.
+// declineOffers returns the keys that were offered to a saga while it ran and that it did not release itself, so that
+// other clients need not wait for a reminder.
 func (n *Coordinators) declineOffers(offers []*engine.SagaResponse) {
 	for _, a := range offers {
 		n.HandleResponse(a)
 	}
 }
 
-// declineEarly is decline for a saga that has its reply and has not ended. It may wait for a node that is away, and the keys must not.
+// declineOffersEarly declines the offers of a saga that has replied but not ended. The saga may be waiting for an
+// unreachable node, and the keys must not stay locked for that long.
 func (c *instance) declineOffersEarly() {
 	c.n.mu.Lock()
 	offers := c.offers
@@ -155,8 +157,8 @@ func (c *instance) declineOffersEarly() {
 	}
 }
 
-// drop makes the node forget the saga, and returns what is to be declined. With failed its participants are told to
-// decide. The caller holds n.mu.
+// unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, its
+// participants will be told to decide among themselves. The caller must hold n.mu.
 func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
 	n := c.n
 	delete(n.live, c.id)
@@ -165,14 +167,14 @@ func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse
 		return offers
 	}
 	if n.inDoubt = append(n.inDoubt, c.id); len(n.inDoubt) > maxInDoubt {
-		n.inDoubt[1] = max(n.inDoubt[0], n.inDoubt[1]) // see leftInDoubt
+		n.inDoubt[1] = max(n.inDoubt[0], n.inDoubt[1]) // See leftInDoubt.
 		n.inDoubt = n.inDoubt[1:]
 	}
 	return offers
 }
 
-// leftInDoubt tells whether the participants of a saga that has ended may have been left to decide. If the list of those is full,
-// its first one stands for all that are as old. The caller holds n.mu.
+// leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once the list of
+// such sagas is full, its first entry also stands for all older sagas. The caller must hold n.mu.
 func (n *Coordinators) leftInDoubt(id engine.SagaID) bool {
 	return slices.Contains(n.inDoubt, id) || len(n.inDoubt) == maxInDoubt && id <= n.inDoubt[0]
 }

@@ -23,7 +23,7 @@ func dial(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) 
 	return &timeoutConn{c, timeout}, nil
 }
 
-// DialTLS returns a saga.Dial that speaks TLS. config is called for each connection.
+// DialTLS returns a saga.Dial that connects over TLS. It calls config for each connection.
 func DialTLS(config func() (*tls.Config, error)) saga.Dial {
 	return func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error) {
 		with, err := config()
@@ -38,20 +38,21 @@ func DialTLS(config func() (*tls.Config, error)) saga.Dial {
 	}
 }
 
-// refused is a connection that the other side does not want. As in Redis, that is noticed when it is written to.
+// refusedConn is a connection that the other side has refused. As in Redis, the error surfaces only when the connection
+// is used.
 type refusedConn struct{ error }
 
 func (r refusedConn) Read([]byte) (int, error)  { return 0, r.error }
 func (r refusedConn) Write([]byte) (int, error) { return 0, r.error }
 func (refusedConn) Close() error                { return nil }
 
-// impatient is a connection on which nothing may take longer than a timeout.
+// timeoutConn is a connection that applies a timeout to every read and write.
 type timeoutConn struct {
 	net.Conn
 	timeout time.Duration
 }
 
-// maxWrite is how many bytes may take the timeout.
+// maxWriteChunk is the most bytes that are written under one deadline.
 const maxWriteChunk = 64 << 10
 
 // Read implements io.Reader.

@@ -8,37 +8,37 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Driver is an event loop that drives sagas, which then need no actor. Their messages to
-// other nodes leave with the loop's next write, and answers wake no other goroutine. Order
-// is called on the loop only, Post on any goroutine.
+// Driver is an event loop that drives sagas, so that they need no actor. Their requests to other nodes go out with the
+// loop's next write, and responses wake no other goroutine. SendRequest is called only on the loop, while Post may be
+// called from any goroutine.
 type Driver interface {
-	// Order sends an order to the participant at another node; false: there is no connection.
+	// SendRequest sends a request to the participant on another node. It returns false if there is no connection.
 	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
-	// Post makes the loop run f, even if the client has gone.
+	// Post runs f on the loop, even if the client has disconnected.
 	Post(f func())
-	// Done takes the reply to a call, on the loop. out is valid during the call.
+	// Done receives the reply to a call, on the loop. The slice out is valid only until Done returns.
 	Done(ticket uint64, out []byte)
-	// On tells whether this is that loop.
+	// IsLoop reports whether the Driver belongs to the given event loop.
 	IsLoop(loop any) bool
 }
 
-// driven is the part of an instance for sagas that a loop drives.
+// loopState is the part of an instance that is used when an event loop drives the saga.
 type loopState struct {
-	driver Driver // nil: an actor runs it
+	driver Driver // nil if an actor runs the saga
 	ticket uint64
-	refs   int // functions that were posted and name the instance, guarded by n.mu
+	refs   int // references that prevent reuse, such as posted functions; guarded by n.mu
 
 	batchState
 
-	// Memory.
+	// Reusable buffers.
 	ticketBuf []uint64
 	ownCall   saga.Call
 	args      argbuf.List
 	out       reply.Writer
 }
 
-// Drive is Submit for a call whose saga the caller's event loop drives. Its program must be
-// short. Drive copies the call. post is the call's Post.
+// Drive starts a saga that the caller's event loop drives, and delivers the reply to d.Done. The call's program must be
+// short. Drive copies the call and uses post as its Post function.
 func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func(func())) {
 	c := n.newInstance(call)
 	c.call.Post = post
@@ -46,7 +46,7 @@ func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func
 	n.launch(c)
 }
 
-// launch begins a saga that a loop drives.
+// launch starts a saga that an event loop drives.
 func (n *Coordinators) launch(c *instance) {
 	n.env.ResetCoordinator(&c.coordinator, c.id, c.call, c)
 	n.register(c)
@@ -54,7 +54,7 @@ func (n *Coordinators) launch(c *instance) {
 	c.Handle(startMsg{})
 }
 
-// tickets returns the tickets of the saga's calls, none if no loop has begun it.
+// tickets returns the tickets of the saga's calls, or nil if it was not started by an event loop.
 func (c *instance) tickets() []uint64 {
 	switch {
 	case c.queue == nil && c.ticket == 0:
@@ -70,8 +70,8 @@ func (c *instance) tickets() []uint64 {
 	return c.ticketBuf
 }
 
-// instance returns an instance with its own copy of a call. Nothing refers to a plan's memory
-// after its end, so an instance for a plan uses that of an earlier one.
+// newInstance returns an instance with its own copy of the call. Instances for plans are pooled, because nothing refers
+// to a plan's memory after it has ended.
 func (n *Coordinators) newInstance(call *saga.Call) *instance {
 	if !n.env.UsesPlan(call) {
 		return &instance{call: call.Clone()}
@@ -85,10 +85,10 @@ func (n *Coordinators) newInstance(call *saga.Call) *instance {
 	return c
 }
 
-// keptBytes bounds the memory for words, and that for replies, of an instance that is kept.
+// maxPooledBytes limits the argument buffer and the reply buffers of a pooled instance.
 const maxPooledBytes = 16 << 10
 
-// retire keeps the memory of an instance that has ended, unless something still refers to it.
+// recycle unregisters an instance that has ended and pools it, unless something still refers to it.
 func (n *Coordinators) recycle(c *instance) {
 	n.mu.Lock()
 	offers := c.unregisterLocked(c.coordinator.InDoubt())
@@ -106,14 +106,14 @@ func (n *Coordinators) recycle(c *instance) {
 	n.instancePool.Put(c)
 }
 
-// unref ends the reference of a posted function.
+// unref drops the reference held by a posted function.
 func (c *instance) unref() {
 	c.n.mu.Lock()
 	c.refs--
 	c.n.mu.Unlock()
 }
 
-// reset empties an instance and keeps its memory.
+// reset clears the instance but keeps its buffers.
 func (c *instance) reset() {
 	c.args.Reset()
 	*c = instance{coordinator: c.coordinator, loopState: loopState{
@@ -121,7 +121,8 @@ func (c *instance) reset() {
 	}}
 }
 
-// TakeOn is Take on an event loop, for an answer that is valid during the call.
+// HandleResponseOn is like HandleResponse, for a caller that runs on an event loop. If that loop drives the saga, the
+// response is handled immediately. The response needs to be valid only until the method returns.
 func (n *Coordinators) HandleResponseOn(loop any, a *engine.SagaResponse) {
 	n.mu.Lock()
 	c := n.live[a.Saga]
@@ -134,7 +135,7 @@ func (n *Coordinators) HandleResponseOn(loop any, a *engine.SagaResponse) {
 	n.HandleResponse(a)
 }
 
-// finish gives the driver the reply, on the loop.
+// replyToDriver passes the reply to the driver. It must be called on the loop.
 func (c *instance) replyToDriver(d Driver, out []byte) {
 	if c.queue != nil {
 		c.distributeReplies(out)
@@ -143,10 +144,11 @@ func (c *instance) replyToDriver(d Driver, out []byte) {
 	}
 }
 
-// Hurries implements saga.Leaver.
+// OnEventLoop implements saga.Escalator.
 func (c *instance) OnEventLoop() bool { return c.driver != nil }
 
-// Leave implements saga.Leaver: it starts the call anew, with an actor. Calls of a group first run by themselves.
+// Escalate implements saga.Escalator by restarting the call as an actor. A batch is split instead, and its calls first
+// run individually.
 func (c *instance) Escalate() {
 	if c.queue != nil {
 		if calls := c.calls.Calls; c.queue == &c.batcher.queues[scriptCalls] {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// loop drives sagas on the goroutine of a test.
+// loop is a Driver that runs on the test's goroutine.
 type loop struct {
 	posted chan func()
 	out    []byte
@@ -35,7 +35,7 @@ func (r *rig) drive(l *loop, call *saga.Call) string {
 	return flat(l.out)
 }
 
-// drain lets a loop run until no saga lives: its shards may not have been at rest.
+// drain runs a loop's posted functions until no saga is live. A saga may outlive its reply if its shards were busy.
 func (r *rig) drain(posted chan func()) {
 	r.t.Helper()
 	for deadline := time.Now().Add(waitTimeout); r.sagas.Live() > 0; {
@@ -44,13 +44,13 @@ func (r *rig) drain(posted chan func()) {
 			f()
 		case <-time.After(time.Millisecond):
 			if time.Now().After(deadline) {
-				r.t.Fatalf("%d sagas live on", r.sagas.Live())
+				r.t.Fatalf("%d sagas are still live", r.sagas.Live())
 			}
 		}
 	}
 }
 
-// TestDriven: a saga that a loop drives leaves what one leaves that an actor runs.
+// A saga that an event loop drives has the same results as one that an actor runs.
 func TestDrivenMatchesActor(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
@@ -62,7 +62,7 @@ func TestDrivenMatchesActor(t *testing.T) {
 	})
 }
 
-// BenchmarkDriven is MSET of ten keys on sixteen shards, driven by a loop.
+// BenchmarkDriven runs MSET and MGET of ten keys on sixteen shards, driven by an event loop.
 func BenchmarkDriven(b *testing.B) {
 	for _, name := range []string{"MSET", "MGET"} {
 		b.Run(name, func(b *testing.B) {
@@ -85,8 +85,7 @@ func BenchmarkDriven(b *testing.B) {
 	}
 }
 
-// TestDrivenScriptThatTakesLong: a script that would keep the loop is undone and runs
-// elsewhere, once.
+// A script that would block the event loop is rolled back and runs exactly once as an actor.
 func TestLongScriptLeavesEventLoop(t *testing.T) {
 	r := newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
@@ -98,7 +97,7 @@ func TestLongScriptLeavesEventLoop(t *testing.T) {
 		}
 	}
 	if got := r.submit(r.call([]string{"MGET", "a", "b"})); got != "*2 $1 3 $1 3" {
-		t.Errorf("then %q", got)
+		t.Errorf("final values: %q", got)
 	}
 	r.settle()
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// wakePause is how often WakeLog looks for sagas that have not ended.
+// enableLogPollInterval is how often EnableLog checks for unfinished sagas.
 const enableLogPollInterval = 5 * time.Millisecond
 
-// WakeLog makes the node's shards and sagas append to its log, if that is asleep. It returns once all sagas have ended that
-// began before: the log knows nothing of what they have promised.
+// EnableLog makes the node's shards and sagas start appending to a log that is asleep. It returns once all sagas that
+// started earlier have ended, because the log has no prepare records for them.
 func (n *Node) EnableLog(ctx context.Context, c *Coordinators) error {
 	n.o.Log.Wake()
 	for _, h := range n.Env.Shards {

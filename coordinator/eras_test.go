@@ -13,7 +13,8 @@ func setThirdState(r *rig, state topology.State) {
 	r.change(func(d *topology.Topology) { d.Members[2].State = state })
 }
 
-// preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.
+// preparing returns a node whose saga has just asked two other nodes to prepare. The channel done is closed when the
+// saga has replied.
 func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)
@@ -23,22 +24,22 @@ func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, 
 		for runs = nil; len(runs) < 2; {
 			runs = append(runs, p.sent()...)
 		}
-		if len(runs[0].Participants) > 0 { // else this node's shard was busy, and the saga needs another round
+		if len(runs[0].Participants) > 0 { // Otherwise the local shard was busy, and the saga needs another round.
 			return r, p, runs, done
 		}
 	}
-	t.Fatal("no saga asks to prepare in its first round")
+	t.Fatal("no saga sent prepare requests in its first round")
 	return
 }
 
-// Nodes that cannot be reached, though they are not down, hold up the end of a saga, but not the
-// eras: else all participants of this node's sagas would be remembered until they are back.
+// Nodes that are unreachable but not down delay the end of a saga, but must not stop eras from advancing. Otherwise all
+// participants of this node's sagas would be remembered until those nodes return.
 func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		prepared bool
-		knows    bool // one has committed before both are out of reach
-	}{{"it is to commit", true, false}, {"it is to abort", false, false}, {"one has committed", true, true}} {
+		knows    bool // One participant commits before both become unreachable.
+	}{{"committing", true, false}, {"aborting", false, false}, {"one has committed", true, true}} {
 		t.Run(c.name, func(t *testing.T) {
 			r, p, runs, done := preparing(t)
 			p.mu.Lock()
@@ -49,7 +50,7 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 				select {
 				case <-done:
 				case <-time.After(waitTimeout):
-					t.Fatal("there is no reply")
+					t.Fatal("no reply")
 				}
 			}
 			if c.knows {
@@ -66,7 +67,7 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 				time.Sleep(time.Millisecond / 4)
 			}
 			if eras := &r.node.Env.Eras; c.prepared && !eras.MustWithhold(3, eras.Current()) {
-				t.Error("a node may hear of a later era before it is told to keep the outcome")
+				t.Error("a node could learn of a later era before it is told to retain the outcome")
 			}
 			if r.sagas.Live() == 0 {
 				t.Error("the saga has ended")
@@ -75,7 +76,7 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 	}
 }
 
-// vote answers the orders to prepare.
+// vote responds to the prepare requests with yes votes.
 func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
 		r.sagas.HandleResponse(&engine.SagaResponse{
@@ -85,8 +86,9 @@ func vote(r *rig, runs []*engine.SagaRequest) {
 	}
 }
 
-// One participant is down that was to commit. The order to keep the outcome may be lost on the way to the other one, which has answered
-// the order before it. Eras must not go on then, as it would forget what the first will ask for.
+// One participant is down when it should commit. The other has acknowledged the commit, but the request to retain the
+// outcome may be lost. Eras must not advance until it confirms, or it would forget what the first participant will ask
+// for.
 func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 	r, p, runs, done := preparing(t)
 	setThirdState(r, topology.Down)
@@ -96,7 +98,7 @@ func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 	r.sagas.HandleResponse(&committed)
 	first, keeps := r.node.Env.Eras.Current(), 0
 	r.startTicking()
-	r.waitFor("the order to keep it, again and again", func() bool {
+	r.waitFor("repeated requests to retain the outcome", func() bool {
 		for _, o := range p.sent() {
 			if o.RetainOutcome {
 				keeps++
@@ -105,22 +107,23 @@ func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 		return keeps > 5 || r.node.Env.Eras.Current() > first+1
 	})
 	if r.node.Env.Eras.Current() > first+1 {
-		t.Fatal("eras go on")
+		t.Fatal("eras advanced too early")
 	}
 	committed.OutcomeRetained = true
 	r.sagas.HandleResponse(&committed)
 	r.waitFor("later eras", func() bool { return r.node.Env.Eras.Current() > first+5 })
 }
 
-// A coordinator without a participant of its own has given up on two that were asked to prepare. One has committed with the other's yes,
-// and must not be told to forget that: the other may not know it yet.
+// A coordinator without a local participant has given up on two participants that it asked to prepare. One of them has
+// committed with the other's yes vote. It must not be told to forget that, because the other may not know the outcome
+// yet.
 func TestInDoubtOutcomeIsRetained(t *testing.T) {
 	r, p := newPeerRig(t)
 	setThirdState(r, topology.Up)
 	done := make(chan struct{})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() { close(done) })
 	var runs []*engine.SagaRequest
-	r.waitFor("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	r.waitFor("the prepare requests", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	p.setUnreachable(connectTimeoutMillis)
 	r.startTicking()
 	<-done
@@ -129,11 +132,11 @@ func TestInDoubtOutcomeIsRetained(t *testing.T) {
 	p.sent()
 	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
 	if received := p.sent(); len(received) != 1 || received[0].Kind != engine.RequestResolve {
-		t.Errorf("it is told %+v", received[0])
+		t.Errorf("the participant was sent %+v", received[0])
 	}
 }
 
-// Sagas in doubt that the node has no room to remember do not count as ended.
+// In-doubt sagas that no longer fit in the node's list are still treated as in doubt.
 func TestInDoubtListOverflow(t *testing.T) {
 	r, _ := newPeerRig(t)
 	for i := range maxInDoubt + 10 {
@@ -141,7 +144,7 @@ func TestInDoubtListOverflow(t *testing.T) {
 	}
 	for i := range maxInDoubt + 10 {
 		if o := r.sagas.orphanRequest(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
-			t.Fatalf("a participant of saga %d is told %d", i, o.Kind)
+			t.Fatalf("a participant of saga %d was sent request kind %d", i, o.Kind)
 		}
 	}
 }

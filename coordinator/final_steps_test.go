@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// A program does not look at the replies to its final steps, so a failure among them must undo the whole call.
+// A program never sees the replies to its final steps, so a failure among them must roll back the whole call.
 func TestFailedFinalStepRollsBack(t *testing.T) {
 	spec := command.Spec{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	r := newRig(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
@@ -21,14 +21,14 @@ func TestFailedFinalStepRollsBack(t *testing.T) {
 	r.single("SET", "string", "value")
 	for _, call := range []*saga.Call{r.call([]string{"PUSHBOTH"}), r.call([]string{"EXEC"}, []string{"PUSHBOTH"})} {
 		if got := r.submit(call); got != "-"+string(saga.ErrRolledBack) {
-			t.Errorf("%s is answered %s", call.Args[0], got)
+			t.Errorf("%s replied %s", call.Args[0], got)
 		}
 	}
 	r.settle()
 	func() {
 		defer func() {
 			if recover() == nil || !r.runner.RolledBack() {
-				t.Error("the inline call is not reported as undone")
+				t.Error("the inline call is not reported as rolled back")
 			}
 		}()
 		for !r.runner.Inline(r.call([]string{"PUSHBOTH"})) {

@@ -7,38 +7,38 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// instance is one saga at its coordinator's node: the state machine, and the actor or the event
-// loop that runs it. It takes one message at a time.
+// instance is one saga on its coordinator's node. It connects the state machine to the actor or event loop that runs
+// it, and handles one message at a time.
 type instance struct {
 	n             *Coordinators
 	id            engine.SagaID
 	call          *saga.Call
 	coordinator   saga.Coordinator
-	done          func()            // called at the end; nil: the driver takes the reply
-	sendToActor   func(message any) // to the actor that runs it, nil: there is none; guarded by n.mu
-	earlyMessages []any             // messages that came before tell was set, guarded by n.mu
-	ticks         int               // ticks of the node since the saga began, guarded by n.mu
+	done          func()            // called once the reply is ready; nil if the driver receives the reply
+	sendToActor   func(message any) // nil unless an actor runs the saga; guarded by n.mu
+	earlyMessages []any             // messages that arrived before sendToActor was set; guarded by n.mu
+	ticks         int               // ticks since the saga started; guarded by n.mu
 	panics        int
-	fenced        bool // its node may not serve any more
+	fenced        bool // The node may no longer serve.
 	blocked       *saga.Blocked
-	offers        []*engine.SagaResponse // further keys that its waiter was given while it ran, guarded by n.mu
+	offers        []*engine.SagaResponse // additional keys offered to its waiter while it ran; guarded by n.mu
 
 	loopState
 }
 
-// Messages to an instance, besides *engine.Answer.
+// The messages that an instance handles in addition to *engine.SagaResponse.
 type (
 	startMsg    struct{}
-	postedMsg   struct{} // a posted function has run
+	postedMsg   struct{} // A posted function has run.
 	tickMsg     struct{}
-	fencedMsg   struct{} // the node may not serve its shards any more
-	panickedMsg struct{} // the coordinator has panicked at the last message
+	fencedMsg   struct{} // The node may no longer serve its shards.
+	panickedMsg struct{} // The coordinator panicked while handling the previous message.
 )
 
 // Ended implements Saga.
 func (c *instance) Ended() bool { return c.coordinator.Ended() }
 
-// Run implements Saga.
+// Start implements Saga.
 func (c *instance) Start(send func(message any)) {
 	c.n.mu.Lock()
 	c.sendToActor = send
@@ -51,7 +51,7 @@ func (c *instance) Start(send func(message any)) {
 	}
 }
 
-// pass sends a message to the actor or the loop that runs the saga. The caller holds n.mu.
+// enqueue sends a message to the actor or event loop that runs the saga. The caller must hold n.mu.
 func (c *instance) enqueue(message any) {
 	switch {
 	case c.driver != nil:
@@ -67,12 +67,12 @@ func (c *instance) enqueue(message any) {
 	}
 }
 
-// Turn implements Saga: it gives the coordinator a message. After a panic it tells the
-// coordinator so, which then aborts the saga unless that is committed.
+// Handle implements Saga by passing a message to the state machine. If that panics, Handle reports the panic to it,
+// which aborts the saga unless it has already committed.
 func (c *instance) Handle(message any) {
 	m := &c.coordinator
 	if m.Ended() {
-		return // before this message came
+		return // The saga ended before this message arrived.
 	}
 	defer func() {
 		if p := recover(); p != nil {
@@ -100,7 +100,7 @@ func (c *instance) Handle(message any) {
 	c.cleanUpIfEnded()
 }
 
-// settle is called after each message. It makes the node forget a saga that has ended.
+// cleanUpIfEnded removes the saga from the node if it has ended. It is called after each message.
 func (c *instance) cleanUpIfEnded() {
 	switch {
 	case c.Ended() && c.driver != nil:
@@ -110,10 +110,10 @@ func (c *instance) cleanUpIfEnded() {
 	}
 }
 
-// maxCrashes is at which panic a coordinator is given up.
+// maxPanics is the number of panics after which a coordinator is abandoned.
 const maxPanics = 3
 
-// errUnknown answers a call whose coordinator was given up.
+// errUnknown is the reply to a call whose coordinator was abandoned.
 const errUnknown reply.Error = "ERR internal error: the outcome of the command is unknown"
 
 func (c *instance) handlePanic() {
@@ -135,7 +135,7 @@ func (c *instance) handlePanic() {
 	}
 }
 
-// Order implements saga.Port.
+// SendRequest implements saga.Port.
 func (c *instance) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	return c.n.sendRequest(c.driver, to, p, o)
 }
@@ -143,7 +143,7 @@ func (c *instance) SendRequest(to topology.MemberNumber, p topology.IncarnationI
 // Post implements saga.Port.
 func (c *instance) Post(f func()) {
 	c.call.Post(func() {
-		defer func() { // also if f panics, as others wait for the keys
+		defer func() { // Resume the saga even if f panics, because other calls wait for its keys.
 			c.n.deliver(c.id, postedMsg{})
 		}()
 		f()
@@ -162,7 +162,7 @@ func (c *instance) Reply(out *reply.Writer, deferred []func()) {
 	if b := c.blocked; b == nil {
 		c.call.Out.Buf = append(c.call.Out.Buf, out.Buf...)
 		c.call.Out.Errs += out.Errs
-		if out.Proto != 0 { // HELLO in a transaction may have changed it
+		if out.Proto != 0 { // A HELLO in a transaction may have changed the protocol.
 			c.call.Out.Proto = out.Proto
 		}
 	} else if len(out.Buf) > 0 && b.Waiter.Claim() {

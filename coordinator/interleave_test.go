@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// abreastCalls are calls with programs. No list has one that uses a key that another one writes.
+// interleavedCalls holds batches of calls with programs. Within a batch, no call uses a key that another one writes.
 var interleavedCalls = [][]string{
 	{
 		"SINTER s1 s2", "SUNION s1 s2 s3", "SDIFF s1 s2", "SINTERCARD 2 s1 s3 LIMIT 1", "SINTER s1 s2", "SINTER s1 l", "ZUNION 2 z1 s1 WITHSCORES",
@@ -19,7 +19,7 @@ var interleavedCalls = [][]string{
 	},
 }
 
-// TestAbreast: calls whose programs run abreast have the replies, and leave what they leave, one after the other.
+// Interleaved calls give the same replies and the same final state as sequential ones.
 func TestInterleavedMatchesSequential(t *testing.T) {
 	for _, proto := range []uint8{2, 3} {
 		a, b := newRig(t, 5), newRig(t, 5)
@@ -40,7 +40,7 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 				wanted, calls = append(wanted, a.submit(one)), append(calls, other)
 			}
 			if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
-				t.Errorf("replies %q\n    want %q", got, wanted)
+				t.Errorf("got replies %q\n want %q", got, wanted)
 			}
 			if da, db := a.dump(), b.dump(); da != db {
 				t.Errorf("the states differ:\n%s\n\n%s", da, db)
@@ -49,14 +49,14 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 	}
 }
 
-// TestInEachOthersWay: a call that uses a key which another one writes is in another group.
+// A call that uses a key that another call writes goes into a separate batch.
 func TestConflictingCallsUseSeparateBatches(t *testing.T) {
 	r := newRig(t, 5)
 	g, c := r.sagas.NewBatcher(), newBatchLoop()
 	g.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
 		if g.Add(c, uint64(i), r.call(fields(line))); len(g.queues[programWrites].collecting.members) != i%2+1 {
-			t.Errorf("after %s the group has %d calls", line, len(g.queues[programWrites].collecting.members))
+			t.Errorf("after %s, the batch has %d calls", line, len(g.queues[programWrites].collecting.members))
 		}
 	}
 	c.await(r, g, 3)

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// A script of few but long commands does not keep an event loop.
+// A script with few but slow commands does not block an event loop.
 func TestScriptWithSlowCommandsEscalates(t *testing.T) {
 	spec := command.Spec{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	runs := 0
@@ -18,15 +18,15 @@ func TestScriptWithSlowCommandsEscalates(t *testing.T) {
 		t.Out.OK()
 	}})
 	short := r.call([]string{"EVAL", "redis.call('incr', 'n') return redis.call('long')", "0"})
-	for !r.runner.Inline(short) { // a shard is just done with its first message
+	for !r.runner.Inline(short) { // A shard may still be finishing its start message.
 		runtime.Gosched()
 	}
 	long := r.call([]string{"EVAL", "redis.call('incr', 'n') for i = 1, 4 do redis.call('long') end return redis.call('get', 'n')", "0"})
 	if runs = 0; r.runner.Inline(long) || runs != 2 {
-		t.Fatalf("a script kept the loop for %d ticks, want 2", runs)
+		t.Fatalf("the script held the loop for %d ticks, want 2", runs)
 	}
 	if got := r.submit(long); got != "$1 2" {
-		t.Errorf("by messages: %s, want $1 2, as what was done inline is undone", got)
+		t.Errorf("coordinated run: got %s, want $1 2 because the inline run was rolled back", got)
 	}
 	r.settle()
 }

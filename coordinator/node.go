@@ -20,51 +20,55 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Node is what a gateway runs on: the table of commands, the shards and the sagas over them.
+// Node holds a node's command table, its shards and the environment of the sagas that span them. The gateway runs on
+// top of it.
 type Node struct {
 	System *actor.ActorSystem
 	Table  *command.Table
 	Env    *saga.Env
 
-	o         Options
-	handlers  []engine.Handler
-	coldKeys  int64
-	promoted  map[topology.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
-	preloaded bool                                       // the shards have data of a file, and no directory of a cluster was followed yet
+	o        Options
+	handlers []engine.Handler
+	coldKeys int64
+	// The state of failed primaries that this node has succeeded; used by ApplyTopology.
+	promoted map[topology.IncarnationID]*RecoveredState
+	// The shards were loaded from a file, and no topology has been applied yet.
+	preloaded bool
 }
 
-// Options make a Node.
+// Options configures a Node.
 type Options struct {
-	Shards int    // 0: Open makes them, once it is known how many there are
-	Seed   uint64 // of the shards' hash functions and random numbers
+	Shards int    // if 0, the shards are created by Open once their number is known
+	Seed   uint64 // for the shards' hash functions and random numbers
 	// System, if not nil, is the actor system to use.
 	System *actor.ActorSystem
-	// Locals are the rows of commands that the gateway carries out.
+	// Locals are the specs of the commands that the gateway executes itself.
 	Locals []*command.Spec
-	// Programs are commands that span shards, beyond saga.Commands.
+	// Programs are multi-shard commands in addition to the built-in ones.
 	Programs []saga.Command
 	Effects  engine.Effects
 	Config   *engine.Config
 	Logger   *slog.Logger
-	// ColdKeys is how many keys the node must have for its lookups to be prefetched for, see
-	// shard.Prefetcher; 0: shard.ColdKeys, -1: any number.
+	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
+	// shard.PrefetchMinKeys, and -1 means always.
 	ColdKeys int
-	// Log takes what the shards change, nil: nobody needs it. If it is asleep, see WakeLog.
+	// Log receives the shards' changes. It may be nil. If it is asleep, EnableLog activates it.
 	Log *changelog.Log
-	// Tracking is what shards tell clients of copies with, nil: no client has any.
+	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
 	Tracking     *engine.Tracking
-	RecoverShard func(shard int) RecoveredShard // see there, nil: there is no disk
-	// TakeOver returns what this node's copy of another node's log has, whose process has ended, and brings back the participants
-	// of its sagas. It is called once for a process; nil: there are no copies.
+	RecoverShard func(shard int) RecoveredShard // see RecoveredShard; nil if the node has no disk
+	// Promote returns the state in this node's replica of a failed primary's log, and restores the participants of that
+	// primary's sagas. It is called once per failed incarnation. It is nil without replication.
 	Promote func(topology.IncarnationID) *RecoveredState
-	// HandedOver returns copies of these shards, which a process of another node has handed over to this one, and whose log
-	// this one has a copy of; nil: there are no copies.
+	// AcceptSwitchover returns the given shards from this node's replica of the primary that has switched them over. It
+	// is nil without replication.
 	AcceptSwitchover func(of topology.IncarnationID, shards []int) map[int]replay.Shard
-	// Parted takes what a shard had whose last epoch here was this one, when this node has handed it over; nil: nobody needs it.
+	// RetainAsReplica receives the data and last local epoch of a shard that this node has switched over to another
+	// node. If it is nil, the data is freed.
 	RetainAsReplica func(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
 
-// Start makes the table and starts the shards.
+// Start builds the command table and, if o.Shards is not 0, starts the shards.
 func Start(o Options) (*Node, error) {
 	engineCommands := shard.Commands()
 	spanning := append(programs.Commands(), o.Programs...)
@@ -93,14 +97,14 @@ func Start(o Options) (*Node, error) {
 	return n, nil
 }
 
-// mute ignores the effects of commands in workspaces.
+// noopEffects discards the side effects of commands that run in workspaces.
 type noopEffects struct{}
 
 // Notify implements engine.Effects.
 func (noopEffects) Notify(int, engine.Class, string, []byte) {}
 
-// topRows joins the lists of all layers, without subcommands: these are in the lists too,
-// perhaps in another layer's than their container, with which they come into the table.
+// topLevelSpecs merges the specs of all layers and omits subcommands. A subcommand enters the table through its parent
+// command, which may belong to a different layer.
 func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*command.Spec) []*command.Spec {
 	var all, top []*command.Spec
 	for i := range engines {
@@ -124,7 +128,7 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*
 	return top
 }
 
-// Stop ends all actors.
+// Stop shuts down all actors.
 func (n *Node) Stop() {
 	n.System.Shutdown()
 }

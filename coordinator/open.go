@@ -10,8 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Open starts the shards of a node that was started without any. data is what each begins with, nil:
-// nothing. If the node is in a cluster, it must have all of its shards. Nobody may use the node's Env meanwhile.
+// Open starts the shards of a node that was started without any. If data is not nil, it holds the initial keyspace of
+// each shard, and a clustered node must then be the primary of all shards. The node's Env must not be used
+// concurrently.
 func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	if n.preloaded = data != nil; !n.preloaded {
 		data = make([]*keyspace.Keyspace, count)

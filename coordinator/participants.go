@@ -12,16 +12,17 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// participants are a node's own, and apart from them those of other nodes' processes that have ended, whose shards and promises
-// the node has taken over: a saga may have one of each, of which one was prepared and the other was not.
+// participantSets holds the node's own participants and, separately, those of each failed incarnation that the node has
+// adopted along with its shards and votes. They are kept apart because one saga may have a participant in both, of
+// which only one has prepared.
 type participantSets struct {
 	local   *participant.Participants
-	adopted atomic.Pointer[map[topology.IncarnationID]*participant.Participants] // replaced, never changed
-	mu      sync.Mutex                                                           // held by who replaces it
+	adopted atomic.Pointer[map[topology.IncarnationID]*participant.Participants] // copy-on-write
+	mu      sync.Mutex                                                           // serializes updates of adopted
 }
 
-// of returns the participants that keep the promises of a process of another node; 0: the node's own. It returns nil if the node
-// has not taken that process over.
+// lookup returns the participants of an adopted incarnation, or the node's own if p is 0. It returns nil if the node
+// has not adopted p.
 func (s *participantSets) lookup(p topology.IncarnationID) *participant.Participants {
 	if p == 0 {
 		return s.local
@@ -32,17 +33,18 @@ func (s *participantSets) lookup(p topology.IncarnationID) *participant.Particip
 	return nil
 }
 
-// each calls f with all of them.
+// each calls f for the node's own participants and for those of each adopted incarnation.
 func (s *participantSets) each(f func(*participant.Participants)) {
 	f(s.local)
 	if adopted := s.adopted.Load(); adopted != nil {
-		for _, p := range slices.Sorted(maps.Keys(*adopted)) { // so that a seed of the simulator repeats
+		for _, p := range slices.Sorted(maps.Keys(*adopted)) { // Sorted to keep the simulator deterministic.
 			f((*adopted)[p])
 		}
 	}
 }
 
-// takeOver makes participants for a process whose promises n takes over, and returns them; 0: the node's own. They sleep.
+// adopt returns the participants of incarnation p, or the node's own if p is 0, creating them if necessary. They are
+// returned suspended.
 func (s *participantSets) adopt(p topology.IncarnationID, n *Coordinators) *participant.Participants {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +61,7 @@ func (s *participantSets) adopt(p topology.IncarnationID, n *Coordinators) *part
 	return all
 }
 
-// take carries out an order of a saga on this node. An order to a process that is still to be taken over is lost.
+// handle executes a saga request on this node. It drops a request for an incarnation that has not been adopted yet.
 func (s *participantSets) handle(o *engine.SagaRequest) *engine.SagaResponse {
 	if all := s.lookup(o.To); all != nil {
 		return all.Handle(o)

@@ -12,14 +12,15 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// cutFor makes the other nodes out of reach since so many milliseconds; 0: they are reached.
+// setUnreachable makes the other nodes appear to have been unreachable for millis milliseconds. Zero makes them
+// reachable.
 func (p *fakePeers) setUnreachable(millis int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.partitioned, p.unreachableMillis = millis > 0, millis
 }
 
-// ticking makes time pass for the rig's sagas until the test ends.
+// startTicking ticks the rig's sagas until the test ends.
 func (r *rig) startTicking() {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	r.t.Cleanup(func() { close(stop); <-stopped })
@@ -41,12 +42,12 @@ func (r *rig) waitFor(what string, holds func() bool) {
 	r.t.Helper()
 	for end := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			r.t.Fatal("never came:", what)
+			r.t.Fatal("timed out waiting for", what)
 		}
 	}
 }
 
-// mset begins an MSET of a key here and one there, and returns where its reply comes.
+// mset starts an MSET of one local and one remote key, and returns the channel for its reply.
 func (r *rig) mset(value string) chan string {
 	call, replied := r.call([]string{"MSET", r.nameAt(localShard), value, r.nameAt(remoteShard), value}), make(chan string, 1)
 	call.Now = time.Now().UnixMilli()
@@ -54,16 +55,16 @@ func (r *rig) mset(value string) chan string {
 	return replied
 }
 
-// inDoubt cuts the way to a node that was asked to prepare, and returns that order once the key here is in doubt.
+// inDoubt partitions a node that was asked to prepare, and returns that request once the local key is in doubt.
 func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	r.t.Helper()
 	replied := r.mset("1")
-	r.waitFor("an order to prepare", func() bool {
+	r.waitFor("a prepare request", func() bool {
 		for _, run = range p.sent() {
 			if len(run.Participants) > 0 {
 				return true
 			}
-			// This node's shard was busy, so the saga needs another round.
+			// The local shard was busy, so the saga needs another round.
 			r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
 		}
 		return false
@@ -80,13 +81,13 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	return run
 }
 
-// A node that is cut off has said neither yes nor no: the saga ends here as it does there.
+// A partition counts as neither a yes nor a no vote. The saga ends with the same outcome on both sides.
 func TestPartitionIsNotAVote(t *testing.T) {
 	for vote, want := range map[engine.RequestKind]string{engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1"} {
 		r, p := newPeerRig(t)
 		run := r.inDoubt(p)
 		if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
-			t.Error("outcomes may be forgotten that the other node will ask for")
+			t.Error("outcomes that the other node will ask for may be forgotten")
 		}
 		p.setUnreachable(0)
 		r.sagas.HandleRequest(&engine.SagaRequest{Kind: vote, Saga: run.Saga, Attempt: run.Attempt, From: 2})
@@ -96,28 +97,29 @@ func TestPartitionIsNotAVote(t *testing.T) {
 	}
 }
 
-// If this node went down, others would take its participant for prepared. So they are not asked to be if it has refused.
+// If this node went down, the others would assume that its participant had prepared. They must therefore not be asked
+// to prepare after it has refused.
 func TestNoRemotePrepareAfterLocalRefusal(t *testing.T) {
 	r, p := newPeerRig(t)
 	r.inDoubt(p)
 	p.setUnreachable(0)
-	for range 20 { // the shard may be busy, and refuse later
+	for range 20 { // The shard may be busy and refuse later.
 		replied := r.mset("2")
 		r.waitFor("the reply", func() bool {
 			if slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return len(o.Participants) > 0 }) {
-				t.Fatal("the other node is asked to prepare")
+				t.Fatal("the other node was asked to prepare")
 			}
 			return len(replied) > 0
 		})
 	}
 }
 
-// What has never left this node was certainly not done, and its keys are free.
+// A saga whose requests never left this node certainly had no effect, and its keys are unlocked.
 func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
 	r, p := newPeerRig(t)
 	p.setUnreachable(1)
 	replied := r.mset("1")
-	r.waitFor("the key is locked", func() (locked bool) {
+	r.waitFor("the key to be locked", func() (locked bool) {
 		r.on(localShard, func(e *engine.Engine) { locked = e.AnyLocked() })
 		return locked
 	})
@@ -129,7 +131,8 @@ func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
 	}
 }
 
-// A key that was offered to a client of a node that is cut off is free for others, and the client still hears of it.
+// A key that was offered to a client of a partitioned node is unlocked for other clients, and the offer is repeated
+// later.
 func TestOfferSurvivesPartition(t *testing.T) {
 	r, p := newPeerRig(t)
 	name := r.nameAt(localShard)
@@ -148,7 +151,8 @@ func TestOfferSurvivesPartition(t *testing.T) {
 	r.waitFor("the offer", func() bool { return len(p.drain()) > 0 })
 }
 
-// A node that has lost its lease may have old data. It must not put that together with what another node has now, also before Fence is called.
+// A node that has lost its lease may hold stale data. It must not combine that with current data from another node,
+// even before Fence is called.
 func TestCrossNodeReadsNeedLease(t *testing.T) {
 	r, p := newPeerRig(t)
 	var fenced atomic.Bool

@@ -10,32 +10,31 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Peers sends messages to the other nodes of the cluster. Its methods may be called from
-// any goroutine, do not block and do not call back. They return false if there is no
-// connection to the node now; true does not mean that the message arrives.
+// Peers sends messages to the other nodes of the cluster. Its methods are safe for concurrent use, never block and
+// never call back. Those that send return false if there is currently no connection to the node. A true result does not
+// guarantee delivery.
 type Peers interface {
-	// Order sends an order to the participant of a saga at another node.
+	// SendRequest sends a request to a saga's participant on another node.
 	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
-	// Answer sends an answer of this node's participant to the saga's coordinator.
+	// SendResponse sends the response of a local participant to the saga's coordinator.
 	SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool
-	// RemoveWaiter removes the waiter of a saga of this node from the queue of a key, and
-	// Unwatch ends a watch of a key, at a shard of another node.
+	// RemoveWaiter removes a local saga's waiter from the queue of a key on another node. Unwatch releases a watch on a
+	// key there.
 	RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
 	Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool
-	// Suspected tells whether a node is suspected to be down, Reachable whether there is a
-	// connection to it.
+	// Suspected reports whether a node is suspected to be down, and Reachable whether there is a connection to it.
 	Suspected(to topology.MemberNumber) bool
 	Reachable(to topology.MemberNumber) bool
-	// Unreached returns for how many milliseconds there has been no way to a node, 0 if there is one.
+	// UnreachableMillis returns how long a node has been unreachable, or 0 if it is reachable.
 	UnreachableMillis(to topology.MemberNumber) int64
 }
 
-// SetPeers sets how other nodes are reached. Call it before there are any.
+// SetPeers sets the transport to other nodes. Call it before the cluster has any other members.
 func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 
-// order sends an order to the participant at a member's process, and returns the answer if
-// that is known at once. If there is no connection yet the order is sent
-// again with the next tick. d is the event loop that calls, if one does.
+// sendRequest sends a request to the participant in incarnation p of a member, and returns the response if it is
+// available immediately. If there is no connection yet, the request is resent on the next tick. The driver d is the
+// calling event loop, or nil.
 func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	topo := n.env.Topology.Load()
 	m := topo.Member(to)
@@ -44,12 +43,13 @@ func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topolog
 	case failedOver && o.Kind == engine.RequestRun:
 		return movedResponse(o)
 	case failedOver && to == topo.Self && successor.Number != to:
-		// This process was taken over while it stood still. Its saga ends here, where the reply waits for a log that is never
-		// safe again. The heir may know nothing of the saga.
+		// This process was failed over while it was paused. End the saga locally, where the reply waits for a log that
+		// will never commit again. The new primary may know nothing about the saga.
 		return n.participants.handle(o)
 	case failedOver:
 		m, to, o.To = successor, successor.Number, as
-	case o.Kind == engine.RequestRun: // what has not run is lost, whatever its node has kept
+	case o.Kind == engine.RequestRun:
+		// An unprepared attempt is lost with its incarnation, whatever its node has recovered.
 		successor = topo.ByIncarnation(p)
 	}
 	switch {
@@ -69,14 +69,16 @@ func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topolog
 	return &engine.SagaResponse{Kind: engine.ResponseUnsent}
 }
 
-// cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
-// will take it over, and nothing is to wait for it. It says nothing of what that node has done.
+// partitioned reports whether a node has been unreachable for so long that it would have been declared down if it had
+// failed. Other nodes can therefore reach it, no failover is coming, and waiting for it is pointless. This says nothing
+// about what that node has done.
 func partitioned(p Peers, to topology.MemberNumber) bool {
 	return p.UnreachableMillis(to) >= connectTimeoutMillis
 }
 
-// away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
-// over. Then the saga runs again, or goes on to ask until that node answers.
+// unavailableResponse returns the response to a request for an unavailable member. That is a response of the given
+// kind, unless the member can be failed over. In that case the saga either restarts or keeps resending until the new
+// primary responds.
 func unavailableResponse(topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
 	case !topo.CanFailOver(to):
@@ -87,17 +89,17 @@ func unavailableResponse(topo *topology.Topology, to topology.MemberNumber, o *e
 	return nil
 }
 
-// moved tells that the shards of an order are not where it was to go.
+// movedResponse returns the response that says that a request was sent to the wrong node for its shards.
 func movedResponse(o *engine.SagaRequest) *engine.SagaResponse {
 	return &engine.SagaResponse{Kind: engine.ResponseWrongNode, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round}
 }
 
-// reachPatience is how long after its call a saga waits for a stream to a node that is not
-// suspected, and how long the way to one is lost before it is cutOff, in milliseconds.
+// connectTimeoutMillis is how long after the start of its call a saga waits for a connection to a node that is not
+// suspected. It is also how long a node must be unreachable to count as partitioned.
 const connectTimeoutMillis = 5000
 
-// Order carries out an order of another node, and returns the answer if that is known at
-// once.
+// HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
+// otherwise.
 func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse {
 	a := n.participants.handle(o)
 	if a != nil {
@@ -108,22 +110,22 @@ func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
 
 // sign notes in an answer whose it is.
 func stampResponse(a *engine.SagaResponse, from topology.IncarnationID) {
-	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
+	// A participant's own response is already stamped. Tick reads it concurrently, so it must not be written here.
 	if a.From != from {
 		a.From = from
 	}
 }
 
-// Fence ends the sagas of this node's clients, as the node may not serve any more.
+// Fence fails the sagas of this node's clients, because the node may no longer serve.
 func (n *Coordinators) Fence() {
 	n.each(func(c *instance) { c.enqueue(fencedMsg{}) })
 }
 
-// Answer implements engine.Coordinators: it sends an answer of a shard or a participant of
-// this node to the saga's coordinator.
+// Respond implements engine.Coordinators by sending the response of a local shard or participant to the saga's
+// coordinator.
 func (n *Coordinators) Respond(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
 
-// tell sends the answer of a process's participant to its saga's coordinator.
+// sendResponse sends a response to its saga's coordinator on behalf of the incarnation from.
 func (n *Coordinators) sendResponse(a *engine.SagaResponse, from topology.IncarnationID) {
 	to := saga.IncarnationOf(a.Saga)
 	if stampResponse(a, from); to == n.env.Incarnation() {
@@ -131,7 +133,7 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from topology.Incarn
 		return
 	}
 	if status := (participantHost{n, 0}).Status(to); status >= participant.Partitioned {
-		how := engine.TaskAbort // its client is gone, or will wait anew
+		how := engine.TaskAbort // The client is gone or will block again.
 		if status == participant.Partitioned {
 			how = engine.TaskWithdraw
 		}
@@ -143,11 +145,11 @@ func (n *Coordinators) sendResponse(a *engine.SagaResponse, from topology.Incarn
 		return
 	}
 	if m := n.env.Topology.Load().ByIncarnation(to); m != nil {
-		n.peers.SendResponse(m.Number, a) // if it is lost, it is sent again
+		n.peers.SendResponse(m.Number, a) // A lost response is sent again later.
 	}
 }
 
-// Take takes an answer for a coordinator of this node.
+// HandleResponse delivers a response to its coordinator on this node.
 func (n *Coordinators) HandleResponse(a *engine.SagaResponse) {
 	if n.deliver(a.Saga, a) || a.Kind == engine.ResponseKeyOffered && n.wakeWaiter(a) {
 		return
@@ -155,14 +157,14 @@ func (n *Coordinators) HandleResponse(a *engine.SagaResponse) {
 	n.dismissOrphan(a)
 }
 
-// sendAway ends the participant, or the offer, of a saga that has no use for it.
+// dismissOrphan ends a participant, or declines an offered key, that its saga no longer needs.
 func (n *Coordinators) dismissOrphan(a *engine.SagaResponse) {
 	if m, _ := n.env.Topology.Load().Successor(a.From); m != nil {
 		n.sendRequest(nil, m.Number, a.From, n.orphanRequest(a))
 	}
 }
 
-// send gives a message to a saga of this node; false: that is not known, or has ended.
+// deliver passes a message to a local saga. It returns false if the saga is unknown or has ended.
 func (n *Coordinators) deliver(id engine.SagaID, message any) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -181,7 +183,7 @@ func (n *Coordinators) deliver(id engine.SagaID, message any) bool {
 	return true
 }
 
-// orphan returns the order that ends a participant whose saga has ended.
+// orphanRequest returns the request that ends a participant whose saga has already ended.
 func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest {
 	o := &engine.SagaRequest{
 		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Current(), Now: n.runtime.Now(), EndOptions: engine.EndOptions{NoResponse: true},
@@ -189,7 +191,7 @@ func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
-	case a.Attempt == 0: // it has only the key that it was offered
+	case a.Attempt == 0: // The shard holds only the key that it offered.
 		o.Kind, o.Work = engine.RequestDecline, []engine.Work{{Shard: a.Shard, Epoch: 1}}
 	case n.leftInDoubt(a.Saga):
 		o.Kind = engine.RequestResolve
@@ -199,16 +201,15 @@ func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest
 	return o
 }
 
-// Await registers the waiter of a blocked call, so that shards of other nodes can reach it,
-// until RemoveWaiter.
+// RegisterWaiter makes the waiter of a blocked call reachable from the shards of other nodes, until RemoveWaiter is
+// called.
 func (n *Coordinators) RegisterWaiter(w *engine.Waiter) {
 	n.mu.Lock()
 	n.waiters[w.Saga] = w
 	n.mu.Unlock()
 }
 
-// wake gives a ready key of another node's shard to its waiter; false: the call is not
-// blocked any more.
+// wakeWaiter hands a ready key on another node to its waiter. It returns false if the call is no longer blocked.
 func (n *Coordinators) wakeWaiter(a *engine.SagaResponse) bool {
 	n.mu.Lock()
 	w := n.waiters[a.Saga]
@@ -220,8 +221,7 @@ func (n *Coordinators) wakeWaiter(a *engine.SagaResponse) bool {
 	return true
 }
 
-// RemoveWaiter removes the waiter of a call that is not blocked any more from the queues of
-// its keys.
+// RemoveWaiter removes the waiter of a call that is no longer blocked from the queues of its keys.
 func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	n.mu.Lock()
 	delete(n.waiters, w.Saga)
@@ -232,7 +232,7 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	}
 }
 
-// Unwatch ends watches.
+// Unwatch releases the given watches on their shards.
 func (n *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
 		n.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
@@ -240,9 +240,8 @@ func (n *Coordinators) Unwatch(watches []saga.Watch) {
 	}
 }
 
-// at calls here on the shard of a key if this node has it, else there, which sends a message
-// to its node. The message may be lost. Then the waiter or watch ends when the shard next
-// uses it.
+// onKeyShard runs local on the key's shard if this node is its primary. Otherwise it calls remote, which sends a
+// message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
 func (n *Coordinators) onKeyShard(name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int)) {
 	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)

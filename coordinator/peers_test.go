@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// fakePeers are the other nodes: they note what they are told, and can be cut off.
+// fakePeers stands in for the other nodes. It records what they are sent and can simulate a partition.
 type fakePeers struct {
 	mu                sync.Mutex
 	partitioned       bool
@@ -36,7 +36,7 @@ func (p *fakePeers) record(format string, args ...any) bool {
 }
 
 func (p *fakePeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	if !p.record("order %d to node %d", o.Kind, to) {
+	if !p.record("request %d to node %d", o.Kind, to) {
 		return false
 	}
 	p.mu.Lock()
@@ -48,7 +48,7 @@ func (p *fakePeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest)
 }
 
 func (p *fakePeers) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
-	return p.record("answer %d of process %d to node %d", a.Kind, a.From, to)
+	return p.record("response %d of incarnation %d to node %d", a.Kind, a.From, to)
 }
 
 func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
@@ -77,7 +77,7 @@ func (p *fakePeers) UnreachableMillis(topology.MemberNumber) int64 {
 	return p.unreachableMillis
 }
 
-// take returns what was said since the last take.
+// drain returns the descriptions of the messages sent since the last call.
 func (p *fakePeers) drain() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,8 +86,7 @@ func (p *fakePeers) drain() []string {
 	return messages
 }
 
-// The shards of a peerRig, and whose they are: this node's, node 2's, which is up,
-// node 3's, which is down, and nobody's.
+// The shards of a peer rig, whose primaries are this node, node 2 (up), node 3 (down) and no node, respectively.
 const (
 	localShard = iota
 	remoteShard
@@ -112,7 +111,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	return r, p
 }
 
-// nameAt returns a key of a shard.
+// nameAt returns a key that belongs to the given shard.
 func (r *rig) nameAt(index int) string {
 	for i := 0; ; i++ {
 		if k := fmt.Sprint("name", i); r.node.Env.ShardOf([]byte(k)) == index {
@@ -121,7 +120,7 @@ func (r *rig) nameAt(index int) string {
 	}
 }
 
-// live makes a saga of this node that lives, and returns what it is told.
+// live registers a live saga on this node and returns a channel with the messages that it receives.
 func (r *rig) live(id engine.SagaID) chan any {
 	received := make(chan any, 100)
 	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { received <- message }}
@@ -130,12 +129,13 @@ func (r *rig) live(id engine.SagaID) chan any {
 	return received
 }
 
-// sagaOf is the identity of a saga of a node, whose process has the same number.
+// sagaOf returns the ID of a saga on a node whose incarnation ID equals its member number.
 func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 	return engine.SagaID(n<<14 | int(node))
 }
 
-// Orders go to their participant's process. Where that leads nowhere, the saga is told so.
+// Requests are routed to their participant's incarnation. If that is impossible, the saga gets a response that says
+// why.
 func TestRequestRouting(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
@@ -148,38 +148,38 @@ func TestRequestRouting(t *testing.T) {
 		want    engine.ResponseKind
 	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost}, {2, 1 << 13, engine.ResponseLost}} {
 		if a := request(c.to, c.process); a == nil || a.Kind != c.want {
-			t.Errorf("of node %d, process %d: %+v", c.to, c.process, a)
+			t.Errorf("node %d, incarnation %d: %+v", c.to, c.process, a)
 		}
 	}
 	if messages := p.drain(); len(messages) > 0 {
-		t.Errorf("said %q", messages)
+		t.Errorf("sent %q", messages)
 	}
 	if a := request(2, 2); a != nil {
-		t.Errorf("answered %+v", a)
+		t.Errorf("got response %+v", a)
 	}
-	if messages := p.drain(); !slices.Equal(messages, []string{"order 2 to node 2"}) {
-		t.Errorf("said %q", messages)
+	if messages := p.drain(); !slices.Equal(messages, []string{"request 2 to node 2"}) {
+		t.Errorf("sent %q", messages)
 	}
 	p.partitioned = true
-	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // there will be a way soon
-		t.Errorf("answered %+v at once", a)
+	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // A connection is expected soon.
+		t.Errorf("got immediate response %+v", a)
 	}
 	p.suspected = true
 	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
-		t.Errorf("of a suspected node: %+v", a)
+		t.Errorf("suspected node: %+v", a)
 	}
 	p.suspected = false
 	now -= connectTimeoutMillis + 1000
 	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
-		t.Errorf("of a node without a way for long: %+v", a)
+		t.Errorf("node that has long been unreachable: %+v", a)
 	}
 	p.unreachableMillis = connectTimeoutMillis
 	if a := request(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
-		t.Errorf("of a node that is cut off: %+v", a)
+		t.Errorf("partitioned node: %+v", a)
 	}
 }
 
-// What participants of this node say goes to the coordinator's node.
+// The responses of local participants are routed to the coordinator's node.
 func TestResponseRouting(t *testing.T) {
 	r, p := newPeerRig(t)
 	mine := r.live(sagaOf(1, 1))
@@ -187,15 +187,15 @@ func TestResponseRouting(t *testing.T) {
 	if a := (<-mine).(*engine.SagaResponse); a.Kind != engine.ResponseRan || a.From != 1 {
 		t.Errorf("got %+v", a)
 	}
-	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down, and unknown
+	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down and unknown
 		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
-	if messages := p.drain(); !slices.Equal(messages, []string{"answer 0 of process 1 to node 2"}) {
-		t.Errorf("said %q", messages)
+	if messages := p.drain(); !slices.Equal(messages, []string{"response 0 of incarnation 1 to node 2"}) {
+		t.Errorf("sent %q", messages)
 	}
 }
 
-// sent returns what this node's coordinators have ordered since the last time.
+// sent returns the requests that this node's coordinators have sent since the last call.
 func (p *fakePeers) sent() []*engine.SagaRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,8 +204,8 @@ func (p *fakePeers) sent() []*engine.SagaRequest {
 	return requests
 }
 
-// Participants of sagas that are over end as they have ended, or abort; those whose
-// coordinators have failed find out among themselves.
+// A participant of an ended saga is told to commit if it has committed, and to abort otherwise. If its coordinator was
+// abandoned, it is told to decide with the other participants.
 func TestOrphanedParticipants(t *testing.T) {
 	r, p := newPeerRig(t)
 	broken := &instance{n: r.sagas, id: sagaOf(1, 2)}
@@ -224,13 +224,13 @@ func TestOrphanedParticipants(t *testing.T) {
 		r.sagas.HandleResponse(&c.a)
 		sent := p.sent()
 		if len(sent) != 1 || sent[0].Kind != c.want || sent[0].Saga != c.a.Saga || sent[0].Attempt != c.a.Attempt {
-			t.Errorf("after answer %d: %+v", c.a.Kind, sent)
+			t.Errorf("after response %d: %+v", c.a.Kind, sent)
 		}
 	}
 }
 
-// Of a call that is blocked on several nodes, the first that hands a key serves it;
-// others are sent away, and so are all once it waits no more.
+// A call that is blocked on several nodes is served by the first one to offer a key. Later offers are declined, as are
+// all offers once the call is no longer blocked.
 func TestWaitersAreWokenOnce(t *testing.T) {
 	r, p := newPeerRig(t)
 	for _, removed := range []bool{false, true} {
@@ -248,7 +248,7 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(remoteShard)), []byte(r.nameAt(localShard))})
 			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2", r.nameAt(remoteShard), id)
 			if messages := p.drain(); !slices.Equal(messages, []string{want}) {
-				t.Errorf("said %q, want %q", messages, want)
+				t.Errorf("sent %q, want %q", messages, want)
 			}
 		}
 		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"), Position: 9})
@@ -256,20 +256,20 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"), Position: 8})
 		second := p.sent()
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
-			t.Errorf("handed %q, sent %+v", handed, first)
+			t.Errorf("handed off %q, sent %+v", handed, first)
 		}
 		if removed && (len(handed) != 0 || len(first) != 1 || first[0].Kind != engine.RequestDecline) {
-			t.Errorf("removed, handed %q, sent %+v", handed, first)
+			t.Errorf("after removal: handed off %q, sent %+v", handed, first)
 		}
 		if len(second) != 1 || second[0].Kind != engine.RequestDecline {
-			t.Errorf("the second is sent %+v", second)
+			t.Errorf("the second offer was answered with %+v", second)
 		}
 		p.drain()
 	}
 }
 
-// Waiters and watches at this node's shards go by themselves, those elsewhere by a
-// message; a node that cannot be reached keeps them.
+// Waiters and watches on local shards are removed directly, and those on other nodes by a message. An unreachable node
+// keeps them.
 func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	r, p := newPeerRig(t)
 	name, far := r.nameAt(localShard), r.nameAt(remoteShard)
@@ -281,17 +281,17 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	})
 	r.sagas.RegisterWaiter(w)
 	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(far)})
-	r.single("GET", name) // is after what was told before
+	r.single("GET", name) // This runs after the earlier messages to the shard.
 	r.on(localShard, func(e *engine.Engine) {
 		if n := e.Waiting(); n != 0 {
-			t.Errorf("%d keys are waited for", n)
+			t.Errorf("%d keys still have waiters", n)
 		}
 	})
 	if call := r.call([]string{"MGET", name}); r.inline(call) == "" {
-		t.Fatal("no answer")
+		t.Fatal("no reply")
 	}
 	watch := &saga.Call{Cmd: r.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: r.now, Out: r.call([]string{"MGET", name}).Out}
-	for !r.runner.Inline(watch) { // the shard may not be at rest yet
+	for !r.runner.Inline(watch) { // The shard may still be busy.
 		runtime.Gosched()
 	}
 	r.on(localShard, func(e *engine.Engine) {
@@ -303,18 +303,18 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	r.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(far)}})
 	r.on(localShard, func(e *engine.Engine) {
 		if e.Watched() != 0 {
-			t.Errorf("%d keys stay watched", e.Watched())
+			t.Errorf("%d keys are still watched", e.Watched())
 		}
 	})
 	if messages, want := p.drain(), fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(messages, []string{want}) {
-		t.Errorf("said %q, want %q", messages, want)
+		t.Errorf("sent %q, want %q", messages, want)
 	}
 	p.partitioned = true
 	r.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(far)}})
 	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(far)})
 }
 
-// When the node may serve no more, every saga under way learns of it.
+// When the node is fenced, every live saga is notified.
 func TestFence(t *testing.T) {
 	r, _ := newPeerRig(t)
 	received := make(chan any, 4)
@@ -322,7 +322,7 @@ func TestFence(t *testing.T) {
 		c := &instance{n: r.sagas, id: sagaOf(1, i)}
 		if i < 2 {
 			c.sendToActor = func(message any) { received <- message }
-		} // else it has not begun
+		} // The third saga has not started.
 		r.sagas.mu.Lock()
 		r.sagas.live[c.id] = c
 		r.sagas.mu.Unlock()
@@ -331,10 +331,10 @@ func TestFence(t *testing.T) {
 	r.sagas.Fence()
 	for range 2 {
 		if m := <-received; m != any(fencedMsg{}) {
-			t.Errorf("told %v", m)
+			t.Errorf("got message %v", m)
 		}
 	}
 	if len(received) > 0 {
-		t.Error("told twice")
+		t.Error("a saga was notified twice")
 	}
 }

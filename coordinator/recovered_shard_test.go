@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// onDisk returns a shard's data with a key that stays, and one that has expired since.
+// onDisk returns the data of a shard with one persistent key and one that has since expired.
 func onDisk(r *rig) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
 	r.on(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
@@ -21,19 +21,19 @@ func onDisk(r *rig) *keyspace.Keyspace {
 	return ks
 }
 
-// A node that comes back opens a shard with what its disk has, if that is the shard's data.
+// A restarted node opens a shard with the data on its disk only if that data is current.
 func TestOpenRecoveredShard(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		kept topology.StoredShard
 		now  topology.Assignment
-		keys int // -1: the shard is elsewhere
+		keys int // -1 if the shard is on another node
 	}{
-		{"under the last epoch", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"at the previous epoch", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
 		{"the disk missed some epochs", topology.StoredShard{Epoch: 2}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
-		{"older than the shard's time here", topology.StoredShard{Epoch: 1}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
-		{"brought by a move", topology.StoredShard{MoveID: 7}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
-		{"by another one", topology.StoredShard{MoveID: 6}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"older than the current assignment", topology.StoredShard{Epoch: 1}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"imported by the move", topology.StoredShard{MoveID: 7}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
+		{"imported by another move", topology.StoredShard{MoveID: 6}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -51,34 +51,36 @@ func TestOpenRecoveredShard(t *testing.T) {
 			}
 			r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{c.now} })
 			r.expect(c.keys >= 0, 5, c.keys)
-			r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
+			r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // The shard was lost on another node.
 			r.expect(true, 7, 0)
 		})
 	}
 }
 
-// A shard that goes on with data which is not on the disk after all stays closed.
+// A shard stays closed if the data that it should resume with is not on disk.
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	r := newTopologyRig(t, remoteAssignment)
-	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
+	// Set on the shard, which reads it.
+	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.expect(false, 0, 0)
 }
 
-// A node that was given up keeps what it has.
+// A node that was removed from the cluster keeps its data.
 func TestRemovedNodeKeepsData(t *testing.T) {
 	r := newTopologyRig(t, localAssignment)
-	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
+	// Set on the shard, which reads it.
+	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.put()
 	r.next(func(d *topology.Topology) {
 		d.Self, d.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
 	r.on(0, func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {
-			t.Error("the data of a node that was given up is gone")
+			t.Error("the removed node has lost its data")
 		}
 	})
 	if primary := r.node.Env.Shards[0].RemotePrimary(); primary != 2 {
-		t.Errorf("commands go to %d", primary)
+		t.Errorf("commands are routed to node %d", primary)
 	}
 }

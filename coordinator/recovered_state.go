@@ -7,16 +7,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Remains are what a process has left that has ended: this node's last one on its disk, or another node's, whose log this one has
-// a copy of.
+// RecoveredState holds the shards and transactions that a dead process left behind. They come either from the disk of
+// this node's previous incarnation or from this node's replica of another node's log.
 type RecoveredState struct {
 	txns *RecoveredTxns
 
 	mu     sync.Mutex
-	shards map[int]replay.Shard // that nobody has taken yet
+	shards map[int]replay.Shard // shards that have not been claimed yet
 }
 
-// NewRemains returns what was found of a process of another node; 0: of this node's last one.
+// NewRecoveredState wraps the replayed log of a failed incarnation. Pass 0 for this node's previous incarnation.
 func NewRecoveredState(incarnation topology.IncarnationID, found *replay.State) (*RecoveredState, error) {
 	txns, err := NewRecoveredTxns(incarnation, found)
 	if err != nil {
@@ -25,7 +25,8 @@ func NewRecoveredState(incarnation topology.IncarnationID, found *replay.State) 
 	return &RecoveredState{txns: txns, shards: found.Shards}, nil
 }
 
-// Take returns what there is of a shard, once.
+// ClaimShard transfers ownership of a shard's data to the caller. It returns the zero value if r is nil, or if the
+// shard is absent or was already claimed.
 func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	if r == nil {
 		return RecoveredShard{}
@@ -40,15 +41,16 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 	return RecoveredShard{StoredShard: topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns}
 }
 
-// Revive brings back the participants of the process's sagas once its shards were taken.
+// RestoreParticipants restores the participants of the recovered sagas as soon as all shards have been claimed.
 func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestoreParticipants(n) }
 
-// takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
+// promotedState returns the recovered state of a failed primary that this node succeeds in d. It returns nil if of is
+// 0.
 func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
-	r := n.o.Promote(of) // nil, if an earlier process of this node has taken it over
+	r := n.o.Promote(of) // The result is nil if a previous incarnation of this node performed the failover.
 	if n.promoted == nil {
 		n.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}
@@ -59,7 +61,7 @@ func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID) *R
 	return r
 }
 
-// Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
+// DiscardUnassigned frees the recovered shards that d does not transfer from the failed incarnation to this node.
 func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
@@ -69,7 +71,8 @@ func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.Inc
 	}
 }
 
-// handedOver returns what processes of other nodes have handed over to this one since before.
+// switchoverStates returns the shards that have been switched over to this node since the topology before, grouped by
+// previous primary.
 func (n *Node) switchoverStates(before, d *topology.Topology) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}
 	for i, a := range d.Assignments {
@@ -81,7 +84,7 @@ func (n *Node) switchoverStates(before, d *topology.Topology) map[topology.Incar
 		return nil
 	}
 	all := map[topology.IncarnationID]*RecoveredState{}
-	for of, list := range shards { // the order has no effect
+	for of, list := range shards { // Iteration order does not matter.
 		found := n.o.AcceptSwitchover(of, list)
 		for i, s := range found {
 			s.Epoch = d.Assignments[i].Epoch
@@ -92,7 +95,7 @@ func (n *Node) switchoverStates(before, d *topology.Topology) map[topology.Incar
 	return all
 }
 
-// drop frees data that is not the shard's any more.
+// discard frees recovered data that is no longer current.
 func (k *RecoveredShard) discard() {
 	if k.Data != nil {
 		k.Data.Close()

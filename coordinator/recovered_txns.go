@@ -15,27 +15,28 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Past has the sagas that the log of a process says were prepared, or have committed, which has ended. It was this node's
-// last one, or another node's whose shards this one has taken over. The participants come back once all shards are there
-// that the log has. Until then orders to them count as lost.
+// RecoveredTxns holds the prepared and committed transactions found in a dead process's log. That process was either
+// this node's previous incarnation or a failed primary that this node has succeeded. Its participants are restored once
+// every shard in the log has been opened or discarded. Until then, requests to them are dropped.
 type RecoveredTxns struct {
-	incarnation topology.IncarnationID // of another node; 0: of this one
+	incarnation topology.IncarnationID // the failed primary, or 0 for this node's previous incarnation
 	prepared    []preparedTxn
 	committed   []changelog.Saga
 	branches    map[int][]engine.Prepared // by shard
 
 	mu            sync.Mutex
-	pendingShards map[int]bool // that are still to come
+	pendingShards map[int]bool // shards for which ShardDone has not been called yet
 	ready         func()
 }
 
 type preparedTxn struct {
 	*participant.PrepareRecord
-	position uint64 // of its record in this node's log, 0: it has none yet
-	metadata []byte // what that is to say
+	position uint64 // of its prepare record in this node's log, or 0 if there is none yet
+	metadata []byte // the metadata for that record
 }
 
-// NewPast returns what the log of a process says of sagas: of another node's, or of this node's last one, with of 0.
+// NewRecoveredTxns extracts the transactions from the replayed log of a failed incarnation. Pass 0 for this node's
+// previous incarnation.
 func NewRecoveredTxns(incarnation topology.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
 	p := &RecoveredTxns{incarnation: incarnation, branches: map[int][]engine.Prepared{}, pendingShards: map[int]bool{}}
 	for i := range found.Shards {
@@ -55,7 +56,7 @@ func NewRecoveredTxns(incarnation topology.IncarnationID, found *replay.State) (
 	return p, nil
 }
 
-// prepare adds a saga that was prepared, and whose outcome the log does not have.
+// addPrepared adds a prepared saga whose outcome is not in the log.
 func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 	id, position := found.Saga, found.Position
 	if p.incarnation != 0 {
@@ -72,17 +73,18 @@ func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 	}
 	for _, i := range slices.Sorted(maps.Keys(operations)) {
 		if record.Locks[i] == nil {
-			return fmt.Errorf("coordinator: saga %d has changed shard %d without a lock", id.ID, i)
+			return fmt.Errorf("coordinator: saga %d modified shard %d without a lock", id.ID, i)
 		}
 	}
-	for i, locks := range record.Locks { // the order has no effect
+	for i, locks := range record.Locks { // Iteration order does not matter.
 		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt, InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
 	}
 	p.prepared = append(p.prepared, preparedTxn{record, position, found.Metadata})
 	return nil
 }
 
-// Restore gives a shard back what sagas have prepared there.
+// RestoreShard restores the locks and changes of the transactions that were prepared on a shard. It does nothing if p
+// is nil.
 func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 	if p == nil {
 		return nil
@@ -95,7 +97,7 @@ func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 	return nil
 }
 
-// Came tells that a shard is there, or will not come.
+// ShardDone records that a shard has been opened or never will be. It does nothing if p is nil.
 func (p *RecoveredTxns) ShardDone(shard int) {
 	if p == nil {
 		return
@@ -112,7 +114,7 @@ func (p *RecoveredTxns) ShardDone(shard int) {
 	ready()
 }
 
-// await calls ready once all shards are there, perhaps at once.
+// onShardsDone calls ready once no shard is pending, which may be immediately.
 func (p *RecoveredTxns) onShardsDone(ready func()) {
 	p.mu.Lock()
 	p.ready = ready
@@ -120,7 +122,7 @@ func (p *RecoveredTxns) onShardsDone(ready func()) {
 	p.ShardDone(-1)
 }
 
-// Outcomes returns the sagas that have committed on this node and may still be asked for.
+// Outcomes returns the sagas that have committed on this node and that other nodes may still ask about.
 func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 	n.participants.each(func(p *participant.Participants) { all = append(all, p.Outcomes()...) })
 	return all
@@ -128,7 +130,8 @@ func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 
 var makers = shard.Makers()
 
-// Revive brings the participants back. For this node's last process call it before anybody else uses n.
+// RestoreParticipants restores the participants as soon as no shard is pending. For this node's previous incarnation,
+// call it before n is used for anything else.
 func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 	all := map[topology.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
 	for _, txn := range p.prepared {
@@ -137,7 +140,8 @@ func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 	for _, id := range p.committed {
 		of := topology.IncarnationID(id.InheritedFrom)
 		all[of] = n.participants.adopt(of, n)
-		all[of].RestoreCommitted(id, n.runtime.Now()) // at once, for checkpoints
+		// Restore commits immediately, because checkpoints must include them.
+		all[of].RestoreCommitted(id, n.runtime.Now())
 	}
 	p.onShardsDone(func() {
 		log, now := n.runtime.Log(), n.runtime.Now()
@@ -162,8 +166,9 @@ func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 	})
 }
 
-// Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
-// only once that log was read, by this process or an earlier one: until then a no could be against a promise.
+// AdoptWithoutVotes makes the node respond on behalf of the incarnations that it inherited with the given log but for
+// which that log holds no votes. Call it only after this or a previous incarnation has read that log. Before that, a no
+// vote could contradict a logged prepare record.
 func (n *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {

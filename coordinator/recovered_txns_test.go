@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A node that takes over from two processes at once answers for each only when it has read that one's log: it may have promised something.
+// A node that succeeds two failed incarnations at once responds for each only after it has read that one's log, which
+// may hold votes.
 func TestTwoSimultaneousFailovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
@@ -25,15 +26,16 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if txns.RestoreParticipants(r.sagas); answers(7) != (of == 7) || answers(8) {
-			t.Errorf("after the log of %d it answers for 7: %v, for 8: %v", of, answers(7), answers(8))
+			t.Errorf("after reading the log of %d, the node responds for 7: %v, for 8: %v", of, answers(7), answers(8))
 		}
 	}
 	if r.sagas.AdoptWithoutVotes(8); !answers(8) {
-		t.Error("nobody answers for a process that an earlier one has taken over")
+		t.Error("the node does not respond for an incarnation that its predecessor adopted")
 	}
 }
 
-// A checkpoint may begin before all shards of the last process are open. It must have the outcomes, as the log before it goes.
+// A checkpoint may start before all shards of the previous incarnation are open. It must include the recovered
+// outcomes, because the log before it is deleted.
 func TestOutcomesAreRestoredBeforeShardsOpen(t *testing.T) {
 	r, _ := newPeerRig(t)
 	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
@@ -42,6 +44,6 @@ func TestOutcomesAreRestoredBeforeShardsOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if txns.RestoreParticipants(r.sagas); len(r.sagas.Outcomes()) != 1 {
-		t.Errorf("the outcomes are %v", r.sagas.Outcomes())
+		t.Errorf("got outcomes %v", r.sagas.Outcomes())
 	}
 }

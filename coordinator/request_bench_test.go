@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// BenchmarkOrder is what a node of three does for a group of calls of MGET or MSET that another node
-// coordinates, if the cluster has 16, 64 or 256 shards: one operation is a key.
+// BenchmarkRequest measures the work of one node in three for a batch of MGET or MSET calls that another node
+// coordinates, in a cluster of 16, 64 or 256 shards. One operation is one key.
 func BenchmarkRequest(b *testing.B) {
 	for _, shards := range []int{16 / 3, 64 / 3, 256 / 3} {
 		b.Run(fmt.Sprint(shards), func(b *testing.B) {
@@ -75,7 +75,7 @@ func processCPU(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// order returns one that reads or writes random keys.
+// request returns a saga request that reads or writes random keys.
 func (r *rig) request(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
 	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
 	work := make([]engine.Work, len(r.node.Env.Shards))

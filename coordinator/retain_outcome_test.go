@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// byHand is the port of a coordinator that a test drives, whose participants are all on other nodes: 2, 3 and 4.
+// manualPort is the Port of a coordinator that the test drives. Its participants are all remote, on nodes 2, 3 and 4.
 type manualPort struct {
 	*saga.Coordinator
 	r    *rig
@@ -30,7 +30,7 @@ func (h *manualPort) respond(from topology.IncarnationID, a engine.SagaResponse)
 	h.HandleResponse(&a)
 }
 
-// ticks lets time pass, and returns how many eras have.
+// ticks lets time pass and returns the number of eras that have passed.
 func (h *manualPort) ticks() uint32 {
 	eras := &h.r.node.Env.Eras
 	first := eras.Current()
@@ -69,7 +69,8 @@ func (h *manualPort) allVote() {
 	}
 }
 
-// Two go down together. The third has committed long before, and the order to keep that is lost on the way to it.
+// Two participants go down together. The third committed long before, and the request to retain the outcome is lost on
+// the way to it. Eras must wait for it.
 func TestErasWaitForLastParticipant(t *testing.T) {
 	h, _ := preparedThree(t)
 	h.allVote()
@@ -77,15 +78,16 @@ func TestErasWaitForLastParticipant(t *testing.T) {
 	h.respond(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	h.r.change(func(d *topology.Topology) { d.Members[1].State, d.Members[2].State = topology.Down, topology.Down })
 	if eras := h.ticks(); eras > 1 {
-		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
+		t.Fatalf("%d eras have passed, so node 4 forgets what node 2 will ask for", eras)
 	}
 	h.respond(4, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if h.ticks() < 5 {
-		t.Error("eras do not go on")
+		t.Error("eras do not advance")
 	}
 }
 
-// A participant's next process has committed, and is out of reach when it is to keep that. It must not hear of later eras before.
+// A participant's next incarnation has committed, but is unreachable when it should be told to retain the outcome. It
+// must not learn of later eras before that.
 func TestEraHoldAppliesToSuccessor(t *testing.T) {
 	h, p := preparedThree(t)
 	h.r.change(func(d *topology.Topology) {
@@ -95,21 +97,21 @@ func TestEraHoldAppliesToSuccessor(t *testing.T) {
 	h.respond(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	p.setUnreachable(connectTimeoutMillis)
 	if h.ticks() < 5 {
-		t.Fatal("eras do not go on")
+		t.Fatal("eras do not advance")
 	}
 	p.setUnreachable(0)
 	p.sent()
 	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Current()})
 	if len(p.sent()) > 0 {
-		t.Error("it gets an order that makes it forget what 3 will ask for")
+		t.Error("it was sent a request that makes it forget what node 3 will ask for")
 	}
 	h.respond(5, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if eras := &h.r.node.Env.Eras; eras.MustWithhold(5, eras.Current()) || eras.MustWithhold(2, eras.Current()) {
-		t.Error("the debt is not paid")
+		t.Error("the era hold was not released")
 	}
 }
 
-// panicky cannot send an order to commit to node 3.
+// panickingPeers panics when it should send a commit request to node 3.
 type panickingPeers struct{ *fakePeers }
 
 func (p panickingPeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
@@ -119,16 +121,17 @@ func (p panickingPeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequ
 	return p.fakePeers.SendRequest(to, o)
 }
 
-// A coordinator is given up that has told one to commit and not the other, which will ask the first.
+// A coordinator is abandoned after telling only one of two participants to commit. That one must retain the outcome,
+// because the other will ask for it.
 func TestAbandonedWhileCommitting(t *testing.T) {
 	r, p := newPeerRig(t)
 	setThirdState(r, topology.Up)
 	r.sagas.SetPeers(panickingPeers{p})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() {})
 	var runs []*engine.SagaRequest
-	r.waitFor("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	r.waitFor("the prepare requests", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	vote(r, runs)
-	r.waitFor("the order to keep the outcome", func() bool {
+	r.waitFor("the request to retain the outcome", func() bool {
 		return slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return o.RetainOutcome })
 	})
 }

@@ -14,38 +14,39 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Base runs coordinators and participants: with actors in a node, by a schedule in simulations,
-// which use the same Coordinators.
+// Runtime is the environment in which coordinators and participants run. A real node implements it with actors, and the
+// simulator with a seeded schedule.
 type Runtime interface {
-	// Do makes a shard of this node carry out a task. A busy shard gets a copy
-	// (engine.Task.Post).
+	// Do runs a task on a shard of this node. If the shard is busy, it is sent a copy of the task instead (see
+	// engine.Task.CloneForSend).
 	Do(t *engine.Task)
-	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
+	// Prefetch warms the CPU cache for a prefix of the saga's work, and returns the length of that prefix.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
-	// Run runs f on a shard of this node, soon and in order.
+	// RunOnShard runs f asynchronously on a shard of this node. Functions run in the order in which they were
+	// submitted.
 	RunOnShard(shard int, f func(*engine.Engine))
-	// Spawn runs a saga that no event loop drives.
+	// Spawn runs a saga that is not driven by an event loop.
 	Spawn(s Saga)
-	// Log is the node's log of changes, nil: it has none, or that is asleep.
+	// Log returns the node's change log, or nil if there is none or it is asleep.
 	Log() *changelog.Log
-	// Now is the time by this node's clock, in Unix milliseconds.
+	// Now returns the node's wall-clock time in Unix milliseconds.
 	Now() int64
-	// Panicked is called when a coordinator has panicked, which then goes on.
+	// OnPanic is called when a coordinator has panicked. The coordinator keeps running afterward.
 	OnPanic(id engine.SagaID, p any)
-	// Began is called when a saga begins, with its call, or with the tickets of its calls if an
-	// event loop drives it, or did before it became long.
+	// OnBegin is called when a saga begins. It receives the tickets of the saga's calls if an event loop drives the
+	// saga or did so before it was escalated.
 	OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 }
 
-// Saga is a saga for Base to run. Base calls Run first, and then Turn with each message that the
-// saga has told itself, one after the other, until it has Ended.
+// Saga is a saga that a Runtime runs. The Runtime calls Start first. It then calls Handle, one message at a time, for
+// each message passed to the function given to Start, until Ended reports true.
 type Saga interface {
 	Start(send func(message any))
 	Handle(message any)
 	Ended() bool
 }
 
-// New returns the coordinators of a node.
+// New returns the Coordinators of a node that runs on the given Runtime.
 func New(env *saga.Env, base Runtime) *Coordinators {
 	n := &Coordinators{
 		env: env, runtime: base,
@@ -55,10 +56,11 @@ func New(env *saga.Env, base Runtime) *Coordinators {
 	return n
 }
 
-// host is the participant.Host of a node, or of a process of another one that it has taken over.
+// participantHost is the participant.Host of this node, or of a failed incarnation of another node that this node has
+// adopted.
 type participantHost struct {
 	n           *Coordinators
-	incarnation topology.IncarnationID // 0: the node's own
+	incarnation topology.IncarnationID // the adopted incarnation, or 0 for this node
 }
 
 // Self implements participant.Host.
@@ -74,10 +76,10 @@ func (h participantHost) Prefetch(id engine.SagaID, work []engine.Work) int {
 	return h.n.runtime.Prefetch(id, work)
 }
 
-// Tell implements participant.Host.
+// SendResponse implements participant.Host.
 func (h participantHost) SendResponse(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
-// Ask implements participant.Host.
+// SendRequest implements participant.Host.
 func (h participantHost) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
 	if m, _ := h.n.env.Topology.Load().Successor(to); m != nil {
 		o.Now = h.n.runtime.Now()
@@ -85,7 +87,7 @@ func (h participantHost) SendQuery(to topology.IncarnationID, o *engine.SagaRequ
 	}
 }
 
-// Standing implements participant.Host.
+// Status implements participant.Host.
 func (h participantHost) Status(p topology.IncarnationID) participant.Status {
 	d := h.n.env.Topology.Load()
 	if m := d.ByIncarnation(p); m != nil || !d.IncarnationEnded(p) {
@@ -94,20 +96,20 @@ func (h participantHost) Status(p topology.IncarnationID) participant.Status {
 	return participant.Gone
 }
 
-// Heir implements participant.Host.
+// Successor implements participant.Host.
 func (h participantHost) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	d := h.n.env.Topology.Load()
 	m, as := d.Successor(p)
 	switch {
 	case m == nil:
 		return p, h.Status(p)
-	case m.State == topology.Down && d.CanFailOver(m.Number): // another node is about to take it over
+	case m.State == topology.Down && d.CanFailOver(m.Number): // A failover is imminent.
 		return as, participant.Unreachable
 	}
 	return as, h.memberStatus(d, m)
 }
 
-// Missing implements participant.Host.
+// AnyMemberMissing implements participant.Host.
 func (h participantHost) AnyMemberMissing() bool {
 	d := h.n.env.Topology.Load()
 	return slices.ContainsFunc(d.Members, func(m topology.Member) bool { return h.memberStatus(d, &m) != participant.Up })
@@ -116,7 +118,8 @@ func (h participantHost) AnyMemberMissing() bool {
 // Log implements participant.Host.
 func (h participantHost) Log() *changelog.Log { return h.n.runtime.Log() }
 
-// standing tells what is known of a member's process; nil: the directory does not know it yet.
+// memberStatus returns the status of a member's current incarnation. A nil m is one that the topology does not list
+// yet.
 func (h participantHost) memberStatus(d *topology.Topology, m *topology.Member) participant.Status {
 	switch {
 	case m == nil:
@@ -133,14 +136,14 @@ func (h participantHost) memberStatus(d *topology.Topology, m *topology.Member) 
 	return participant.Up
 }
 
-// actors is the Base of a node.
+// actorRuntime is the Runtime of a real node.
 type actorRuntime struct {
 	env              *saga.Env
-	sendToSupervisor func(message any) // to the supervisor
-	prefetchers      sync.Pool         // of *shard.Prefetcher
+	sendToSupervisor func(message any)
+	prefetchers      sync.Pool // of *shard.Prefetcher
 }
 
-// Do implements Base.
+// Do implements Runtime.
 func (a *actorRuntime) Do(t *engine.Task) {
 	if s := a.env.Shards[t.Shard]; !s.TryTask(t) {
 		s.Send(t.CloneForSend())
@@ -148,7 +151,7 @@ func (a *actorRuntime) Do(t *engine.Task) {
 	}
 }
 
-// Prefetch implements Base.
+// Prefetch implements Runtime.
 func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
 	if !a.env.Cold.Load() {
 		return len(work)
@@ -161,15 +164,15 @@ func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
 	return f.FetchWork(a.env.Shards, id, work)
 }
 
-// Run implements Base.
+// RunOnShard implements Runtime.
 func (a *actorRuntime) RunOnShard(at int, f func(*engine.Engine)) {
 	a.env.Shards[at].Send(shard.Func(f))
 }
 
-// Spawn implements Base.
+// Spawn implements Runtime.
 func (a *actorRuntime) Spawn(s Saga) { a.sendToSupervisor(s) }
 
-// Log implements Base.
+// Log implements Runtime.
 func (a *actorRuntime) Log() *changelog.Log {
 	if log := a.env.Log; !log.Asleep() {
 		return log
@@ -177,8 +180,8 @@ func (a *actorRuntime) Log() *changelog.Log {
 	return nil
 }
 
-// Now implements Base.
+// Now implements Runtime.
 func (a *actorRuntime) Now() int64 { return time.Now().UnixMilli() }
 
-// Began implements Base.
+// OnBegin implements Runtime.
 func (a *actorRuntime) OnBegin(engine.SagaID, *saga.Call, []uint64) {}

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 )
 
-// scriptLog returns where redis.log writes.
+// scriptLog returns the function that writes redis.log messages to log, or nil if log is nil.
 func scriptLog(log *slog.Logger) func(level int, message string) {
 	if log == nil {
 		return nil
 	}
 	levels := [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}
 	return func(level int, message string) {
-		log.Log(context.Background(), levels[level], "a script says", "message", message)
+		log.Log(context.Background(), levels[level], "script log", "message", message)
 	}
 }

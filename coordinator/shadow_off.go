@@ -4,6 +4,5 @@ package coordinator
 
 import "github.com/troupedb/troupe/shard/engine"
 
-// newRecorder returns what records a shard's changes: nothing does, but in tests that build
-// with the tag shadow.
+// newRecorder returns nil, because shard changes are verified only in builds with the shadow tag.
 func newRecorder() engine.Recorder { return nil }

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/shadow"
 )
 
-// newRecorder gives each shard a shadow, which makes the command fail whose record is not
-// what it has done.
+// newRecorder returns a shadow copy for a shard. The shadow panics if the change record of a command does not match
+// what the command did.
 func newRecorder() engine.Recorder {
 	return shadow.New(shard.Makers(), func(how string) { panic(how) })
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Tick makes every shard do some of its background work, and those that have more go on in turns for up to budget. Each
-// turn takes about 100 µs, and clients get in between. A shard that is busy at first gets a message, too.
+// Tick gives every shard one step of background work. Shards that have more to do then take turns until budget is used
+// up. Each step takes about 100 µs, and clients can run between steps. A shard that is busy on the first pass is also
+// sent a tick message.
 func (n *Node) Tick(now int64, budget time.Duration) {
 	end, more := time.Now().Add(budget), false
 	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
-	// done makes a shard do a turn if it is free, and tells whether it has done all.
+	// tryTick runs one step on a shard if its mailbox is free, and reports whether the shard has finished its work.
 	tryTick := func(h *shard.Handle) (free, all bool) {
 		if !h.Mailbox.TryLock() {
 			return false, false
@@ -50,5 +51,5 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	data.Reclaim()
 }
 
-// busyPause is how long Tick waits when all shards are busy that may have more to do.
+// busyRetryDelay is how long Tick sleeps when all shards with remaining work are busy.
 const busyRetryDelay = time.Millisecond

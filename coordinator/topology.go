@@ -11,17 +11,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Kept is the data of a shard that the node's disk has from its last process. Options.Kept returns it once, to the owner
-// of the shard's mailbox, and then nothing.
+// RecoveredShard is the data of one shard that was recovered from a previous incarnation. Options.RecoverShard returns
+// it only once, to the holder of the shard's mailbox lock.
 type RecoveredShard struct {
 	topology.StoredShard
 	Data *keyspace.Keyspace
-	Txns *RecoveredTxns // what sagas have prepared there, nil: the log has none
+	Txns *RecoveredTxns // the transactions prepared on the shard, or nil if the log has none
 }
 
-// Follow takes a directory, opens the shards that are this node's, under their epochs,
-// and closes all others. It returns false, and does nothing, if d is not newer than the
-// last one. Calls must not overlap.
+// ApplyTopology installs a new topology. It opens the shards whose primary this node is, at their new epochs, and
+// closes all others. If d is not newer than the current topology, it does nothing and returns false. It must not be
+// called concurrently.
 func (n *Node) ApplyTopology(d *topology.Topology) bool {
 	before := n.Env.Topology.Load()
 	if !n.Env.Topology.Advance(d) {
@@ -34,16 +34,18 @@ func (n *Node) ApplyTopology(d *topology.Topology) bool {
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
-			h.SetRemotePrimary(primary) // at once, so that no more commands are sent to the shard
+			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
 			if n.o.RecoverShard != nil && d.Self == 0 && migrate.OutcomeOf(before.Assignments[i], assigned) != migrate.Committed {
-				continue // the node was given up, and its disk must not forget what it has
+				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
 			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
 			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed) }))
 		}
 	}
-	handed := n.switchoverStates(before, d)    // before takeovers, which end the copy; after shards have left, which others' copies here may wait for
-	for _, f := range d.PreviousIncarnations { // also of a process without shards: it may have promised something
+	// This must precede failovers, which consume the replica. It must follow the closing of shards, because local
+	// replicas of other nodes may wait for that.
+	handed := n.switchoverStates(before, d)
+	for _, f := range d.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
 		if f.Member == d.Self {
 			n.promotedState(d, f.SourceLog)
 		}
@@ -62,8 +64,7 @@ func (n *Node) ApplyTopology(d *topology.Topology) bool {
 	return true
 }
 
-// elsewhere returns the owner as a Handle names it: a shard without an owner is not on
-// this node either.
+// remotePrimary returns the primary to store in a shard.Handle. A shard without a primary must not appear to be local.
 func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 	if primary == 0 {
 		return topology.MaxMembers
@@ -71,22 +72,24 @@ func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 	return primary
 }
 
-// arrival tells how a shard comes to this node.
+// shardArrival describes how a shard came to this node.
 type shardArrival struct {
 	topology.Assignment
-	first     bool            // the node had no shards before, but its disk may have this one's data
-	preloaded bool            // it has the data of a file, with which its node has founded the cluster
-	promoted  *RecoveredState // of the process that it is taken over from; nil: it is not
+	first     bool            // The node had no shards before, but its disk may hold this one's data.
+	preloaded bool            // The shard was loaded from a file with which the node bootstrapped the cluster.
+	promoted  *RecoveredState // the state of the previous primary after a failover or switchover, or nil
 }
 
-// enter opens a shard that this node has from now on, with the data that its disk has or a
-// move has brought, or empty. If data is missing the shard stays closed, and clients are told so:
-// an empty shard would give wrong answers. That cannot happen as long as only the source
-// proposes to commit a move, and only when the target has everything, and a node says only what
-// is on its disk. The way out is to restart the node; the catalog then counts the data as lost.
+// openShard opens a shard whose primary this node has become. The shard starts with recovered data, with data imported
+// by a move, or empty.
 //
-// By the time the shard runs this its epoch may be over. Then it does not open: the
-// newest directory's message comes next.
+// If expected data is missing, the shard stays closed and clients get errors, because an empty shard would return wrong
+// results. That cannot happen as long as only the source proposes to commit a move, it does so only once the target
+// holds everything, and nodes report only what is on their disks. The remedy is to restart the node, after which the
+// catalog treats the data as lost.
+//
+// The epoch may be over by the time that this runs on the shard. The shard then stays as it is, and the message for the
+// newer topology follows.
 func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
 		if a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) {
@@ -103,11 +106,11 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 		return
 	}
 	if !e.Closed() {
-		e.Close() // it was here before, and has missed what happened since
+		e.Close() // The shard is still open from an earlier epoch and has missed the changes since.
 	}
 	recovered, from := n.claimRecovered(h.Index), changelog.Retained
 	if a.promoted != nil {
-		recovered.discard() // which is out of date
+		recovered.discard() // The data on disk is out of date.
 		recovered, from = a.promoted.ClaimShard(h.Index), changelog.Promoted
 	}
 	defer recovered.Txns.ShardDone(h.Index)
@@ -115,28 +118,29 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 		recovered.Data.Close()
 		recovered.Data = nil
 	}
-	resumes := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch // with what the node's last process had
+	// The shard continues with the data of the node's previous incarnation.
+	resumes := a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch
 	switch {
 	case a.preloaded:
 	case recovered.Data != nil:
 		e.Adopt(recovered.Data, from, time.Now().UnixMilli())
 		if err := recovered.Txns.RestoreShard(h.Index, e); err != nil {
-			n.System.Logger().Error("what a saga has prepared on a shard does not come back: it stays closed", "shard", h.Index, "error", err)
+			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index, "error", err)
 			return
 		}
 	case a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) && e.ImportComplete():
 		e.EndExport(true)
 		if err := e.EndImport(time.Now().UnixMilli()); err != nil {
-			panic("coordinator: a complete import does not end: " + err.Error())
+			panic("coordinator: cannot finish a complete import: " + err.Error())
 		}
 	case a.FromStaleReplica():
-		n.System.Logger().Error("the stale replica does not have this shard, so it restarts empty", "shard", h.Index)
+		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
 	case !resumes && (a.SourceMoveID == 0 || a.first):
 		e.AbortImport()
 		e.EndExport(false)
 	default:
-		n.System.Logger().Error("a shard is this node's, and its data is not here: it stays closed",
+		n.System.Logger().Error("data of assigned shard is missing; shard stays closed",
 			"shard", h.Index, "epoch", a.Epoch, "move", a.SourceMoveID, "bytes", e.ImportProgress().Bytes)
 		return
 	}
@@ -145,7 +149,7 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 	h.SetRemotePrimary(0)
 }
 
-// takeKept returns what the node's disk has of a shard, once.
+// claimRecovered returns the data that the node's disk holds for a shard. Later calls return nothing.
 func (n *Node) claimRecovered(shard int) RecoveredShard {
 	if n.o.RecoverShard == nil {
 		return RecoveredShard{}
@@ -153,8 +157,8 @@ func (n *Node) claimRecovered(shard int) RecoveredShard {
 	return n.o.RecoverShard(shard)
 }
 
-// countKeys publishes how many keys a new shard has. If its node is lost before the next
-// Tick, that is how many keys are lost.
+// countKeys publishes the key count of a newly opened shard, so that the number of lost keys is known if the node fails
+// before the next Tick.
 func countKeys(e *engine.Engine) {
 	keys := 0
 	for db := range keyspace.Databases {
@@ -163,11 +167,13 @@ func countKeys(e *engine.Engine) {
 	e.Keys.Store(int64(keys))
 }
 
-// leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
-// copy. It sets the owner again, as an enter may have run since Follow did.
+// closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it
+// keeps the data as the start of a replica. It sets the primary again, because openShard may have run since
+// ApplyTopology set it.
 func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, handed bool) {
 	h.SetRemotePrimary(primary)
-	if recovered := n.claimRecovered(h.Index); recovered.Data != nil { // which has moved away before the last process ended
+	// The shard moved away before the previous incarnation exited.
+	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
 		defer recovered.Txns.ShardDone(h.Index)
 		recovered.Data.Close()
 		if log := e.Changelog(); log != nil {

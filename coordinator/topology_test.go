@@ -12,13 +12,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// following is a node whose only shard goes through states of the catalog.
+// topologyRig is a node whose only shard goes through a series of assignments.
 type topologyRig struct {
 	*rig
 	d topology.Topology
 }
 
-// newFollowing returns node 1, which knows of node 2 and of the shard as it is at p.
+// newTopologyRig returns node 1 of a two-node cluster, whose shard has the assignment p.
 func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
 	r := &topologyRig{rig: newRig(t, 1)}
 	r.d = topology.Topology{
@@ -29,7 +29,7 @@ func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
 	return r
 }
 
-// next makes the node follow the next directory.
+// next applies the next topology, as modified by f.
 func (r *topologyRig) next(f func(d *topology.Topology)) {
 	d := r.d
 	d.Epoch++
@@ -38,7 +38,7 @@ func (r *topologyRig) next(f func(d *topology.Topology)) {
 	f(&d)
 	r.d = d
 	if !r.node.ApplyTopology(&d) || r.node.ApplyTopology(&d) {
-		r.t.Error("a directory is new once")
+		r.t.Error("a topology must be accepted exactly once")
 	}
 }
 
@@ -46,7 +46,7 @@ func (r *topologyRig) assign(p topology.Assignment) {
 	r.next(func(d *topology.Topology) { d.Assignments[0] = p })
 }
 
-// is checks whether the shard serves, and with how many keys.
+// expect checks whether the shard is open and, if so, its epoch and key count.
 func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
 	r.t.Helper()
 	r.on(0, func(e *engine.Engine) {
@@ -55,7 +55,7 @@ func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
 		}
 	})
 	if primary := r.node.Env.Shards[0].RemotePrimary(); open != (primary == 0) {
-		r.t.Errorf("commands go to %d, open: %v", primary, open)
+		r.t.Errorf("commands are routed to node %d, open: %v", primary, open)
 	}
 }
 
@@ -71,7 +71,7 @@ var (
 	remoteAssignment = topology.Assignment{Primary: 2, Epoch: 5}
 )
 
-// What stays here keeps its data, also while it moves away and if that is given up.
+// A shard keeps its data while it is being moved away and after the move is aborted.
 func TestShardKeepsDataDuringMove(t *testing.T) {
 	r := newTopologyRig(t, localAssignment)
 	r.put()
@@ -84,7 +84,7 @@ func TestShardKeepsDataDuringMove(t *testing.T) {
 	r.expect(false, 0, 0)
 }
 
-// chunks are a shard with one key, as a source sends it.
+// chunks returns the export of a shard with one key, as the source of a move sends it.
 func chunks(t *testing.T, move uint64) (list [][]byte) {
 	r := &topologyRig{rig: newRig(t, 1)}
 	r.put()
@@ -111,8 +111,8 @@ func (r *topologyRig) importChunks(move uint64, chunks [][]byte) {
 	})
 }
 
-// What has moved here opens with what has come; not at all if some of it is missing;
-// and empty if it was lost meanwhile, which the catalog knows.
+// A shard that has moved here opens with the imported data. It stays closed if any of that is missing, and opens empty
+// if the catalog says that the data was lost in the meantime.
 func TestShardOpensAfterMove(t *testing.T) {
 	moving := topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7}
 	all := chunks(t, 7)
@@ -124,13 +124,13 @@ func TestShardOpensAfterMove(t *testing.T) {
 		keys   int
 	}{
 		{"all", all, func(d *topology.Topology) {}, true, 1},
-		{"and the source has left", all, func(d *topology.Topology) { d.Members = d.Members[:1] }, true, 1},
-		{"and the source was started again meanwhile", all, func(d *topology.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
+		{"source has left", all, func(d *topology.Topology) { d.Members = d.Members[:1] }, true, 1},
+		{"source has restarted", all, func(d *topology.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
 		{"partial", all[:len(all)-1], func(d *topology.Topology) {}, false, 0},
 		{"nothing", nil, func(d *topology.Topology) {}, false, 0},
 		{"another move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
-		{"lost, and perhaps written to after the move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
-		{"an empty one is lost", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"lost and possibly written after the move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"lost with nothing imported", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newTopologyRig(t, remoteAssignment)
@@ -144,9 +144,9 @@ func TestShardOpensAfterMove(t *testing.T) {
 			})
 			r.expect(c.open, 6, c.keys)
 			if n := r.node.Env.Shards[0].Engine.Keys.Load(); n != int64(c.keys) {
-				t.Errorf("it is said to have %d keys", n)
+				t.Errorf("the published key count is %d", n)
 			}
-			// And if it has been elsewhere, and was lost there.
+			// The shard then moves away and is lost there.
 			r.assign(topology.Assignment{Primary: 2, Epoch: 7})
 			r.expect(false, 0, 0)
 			r.assign(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
@@ -155,8 +155,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 	}
 }
 
-// A shard that has been elsewhere without this node's knowing does not come back with
-// what it had here.
+// A shard that was on another node without this node's knowledge does not reopen with its old data.
 func TestShardDiscardsStaleData(t *testing.T) {
 	r := newTopologyRig(t, localAssignment)
 	r.put()
@@ -166,7 +165,7 @@ func TestShardDiscardsStaleData(t *testing.T) {
 	r.expect(true, 8, 1)
 }
 
-// quick makes the node follow several directories before its shard runs once.
+// applyAtOnce applies several topologies before the shard gets to run.
 func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
@@ -179,8 +178,8 @@ func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 	}
 }
 
-// A shard that is late to follow does in the end what the newest directory asks for,
-// and never serves under an epoch that is over.
+// A shard that lags behind the topology ends up in the state that the latest one asks for, and never serves at an
+// expired epoch.
 func TestRapidTopologyChanges(t *testing.T) {
 	here := func(epoch uint64) topology.Assignment {
 		return topology.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
@@ -205,7 +204,7 @@ func TestRapidTopologyChanges(t *testing.T) {
 		r.applyAtOnce(here(16), here(17))
 		r.expect(true, 17, 0)
 	}
-	// What a move has brought is of no use once the shard is elsewhere again.
+	// Imported data is discarded once the shard has moved on again.
 	r := newTopologyRig(t, remoteAssignment)
 	r.assign(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
 	r.importChunks(7, chunks(t, 7))

@@ -1,9 +1,8 @@
-// Package proto holds the protobuf messages that nodes exchange or keep, one
-// folder a version, with the Go code that protoc-gen-go writes for them, checked
-// in. Nothing else imports the protobuf library: what others need of it, encoding
-// and decoding, stands beside the messages.
+// Package proto holds the protobuf messages that nodes exchange or store, with one directory per version. The code that
+// protoc-gen-go generates is checked in. Encoding and decoding helpers live next to the messages, so that callers do
+// not need to import the protobuf library.
 //
-// After a change of a .proto file: proto/generate, which needs protoc and says so.
+// After changing a .proto file, run proto/generate, which requires protoc.
 package proto
 
 //go:generate bash generate

@@ -17,8 +17,8 @@ import (
 
 var accountingRounds = flag.Int("accounting-rounds", 1, "how many random shapes TestAccountingMatchesAllocations tries per type")
 
-// allocated returns the bytes that the process has really allocated: live objects on Go's heap, and the pages and
-// extents that the pools have lent. It uses none of the counters on which maxmemory is based.
+// allocated returns the bytes that the process has actually allocated: live objects on the Go heap, plus the pages and
+// extents that the pools have handed out. It uses none of the counters on which maxmemory is based.
 func allocated() int64 {
 	var stats runtime.MemStats
 	for last := int64(-1); ; time.Sleep(time.Millisecond) { // Cleanups of earlier tests' arenas may still be running.
@@ -32,10 +32,11 @@ func allocated() int64 {
 	}
 }
 
-// A shape returns the commands of the i-th write to a key. Each write adds elements of the given size.
+// A shape describes a kind of value. Its write function returns the commands of the i-th write to a key, each of which
+// adds elements of the given size.
 type shape struct {
 	name             string
-	minSize, maxSize int // of an element, in bytes
+	minSize, maxSize int // element size in bytes
 	writesPerKey     int // 0 means that all writes go to one key
 	write            func(key string, i, size int) [][]string
 }
@@ -106,8 +107,9 @@ var shapes = []shape{
 	}},
 }
 
-// Every type and encoding is filled until the node refuses writes. At that point the process must have allocated about
-// maxmemory. Deleting the keys must make room at once and return the accounting to where it started.
+// TestAccountingMatchesAllocations writes each type and encoding until the node rejects writes, at which point the
+// process must have allocated about maxmemory. Deleting the keys must allow writes again immediately and return the
+// accounting to its baseline.
 func TestAccountingMatchesAllocations(t *testing.T) {
 	for _, s := range shapes {
 		for range *accountingRounds {
@@ -141,7 +143,8 @@ func checkAccounting(t *testing.T, s shape, size int) {
 			}
 		}
 	}
-	// The allocations may be higher because of partly filled pages, and because extents are mapped in steps of an eighth.
+	// The allocations may be higher because of partly filled pages, and because extents are mapped in steps of an
+	// eighth.
 	counted, actual := n.used()-baseline, allocated()-before
 	if actual < counted*95/100 || actual > counted*115/100 {
 		t.Errorf("%d bytes are counted, but %d are allocated", counted, actual)

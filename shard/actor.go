@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Handle is how others on this node reach a shard. The owner of the Mailbox may use the
-// Engine; everybody else posts messages with Tell.
+// Handle gives other components on this node access to a shard. Only the goroutine that holds the Mailbox lock may use
+// the Engine; all others post messages with Send.
 type Handle struct {
 	Index   int
 	Mailbox *mailbox.Mailbox
@@ -23,24 +23,24 @@ type Handle struct {
 	remotePrimary atomic.Uint32
 }
 
-// Owner returns the number of the other node that has the shard, 0 if this one has
-// it. It is a hint, as of the last Settle: the engine knows for sure.
+// RemotePrimary returns the number of the node that is the shard's primary, or 0 if it is this node. The result is only
+// a hint, as of the last SetRemotePrimary; the engine is authoritative.
 func (h *Handle) RemotePrimary() topology.MemberNumber {
 	return topology.MemberNumber(h.remotePrimary.Load())
 }
 
-// Settle says which other node has the shard, 0: this one.
+// SetRemotePrimary records which other node is the shard's primary. Zero means this node.
 func (h *Handle) SetRemotePrimary(primary topology.MemberNumber) {
 	h.remotePrimary.Store(uint32(primary))
 }
 
-// Do carries out a task of a saga on this goroutine, unless the shard is busy. A panic is the
-// supervisor's matter.
+// TryTask runs a saga task on the calling goroutine and reports whether it did. It does nothing if the shard is busy. A
+// panic is escalated to the shard's supervisor.
 func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
-	ran = true // also if this panics
+	ran = true // the task counts as run even if it panics
 	done := false
 	defer func() {
 		if !done {
@@ -54,15 +54,15 @@ func (h *Handle) TryTask(t *engine.Task) (ran bool) {
 	return
 }
 
-// Tell posts a message to the shard and returns at once.
+// Send posts a message to the shard without waiting for it to be processed.
 func (h *Handle) Send(message any) { h.root.Send(h.PID, message) }
 
-// Func is a message that runs on the shard: what does not come often enough to
-// have a type of its own.
+// Func is a message that runs a function on the shard. It is used for operations that are too rare to need their own
+// message type.
 type Func func(*engine.Engine)
 
-// Spawn starts a shard actor named "shard-<index>" that runs e. The actor is restarted after every panic, and
-// keeps the engine and its data.
+// Spawn starts a shard actor named "shard-<index>" that drives e. The actor restarts after every panic and keeps the
+// engine and its data.
 func Spawn(actors *actor.ActorSystem, index int, e *engine.Engine) (*Handle, error) {
 	h := &Handle{Index: index, Mailbox: mailbox.New(), Engine: e, root: actors.Root}
 	props := actor.PropsFromProducer(

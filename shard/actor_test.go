@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Proto.Actor's default supervisor stops an actor after ten failures in ten seconds. A shard must keep serving, because
-// its node still holds the lease and nobody else would take the shard over.
+// Proto.Actor's default supervisor stops an actor after ten failures in ten seconds. A shard must keep serving instead,
+// because its node still holds the lease and so no failover would happen.
 func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	t.Parallel()
 	n := newLimitedNode(t, 1, keyspace.NoEviction, 0, nil)
@@ -23,7 +23,7 @@ func TestShardSurvivesRepeatedPanics(t *testing.T) {
 		select {
 		case <-answered:
 		case <-time.After(20 * time.Second):
-			t.Fatalf("the shard does not answer after %d panics", i+1)
+			t.Fatalf("the shard did not respond after %d panics", i+1)
 		}
 	}
 	if got := n.do("STRLEN", "k"); got != ":1" {

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Commands are all commands that touch one key or one whole shard.
+// Commands returns all commands that operate on one key or on one whole shard.
 func Commands() []engine.Command {
 	all := slices.Concat(
 		admin.Commands,

@@ -1,6 +1,8 @@
-// Package shard is one shard as an actor: a thin shell that feeds an engine.Engine
-// from its mailbox. It also has the list of all commands that engines carry out.
+// Package shard runs one shard as an actor. The actor is a thin driver that feeds the messages in its mailbox to an
+// engine.Engine, and other components reach it through a Handle. Commands lists all commands that engines execute, and
+// Handle.Snapshot copies a shard while it keeps serving.
 //
-// Memory keeps a node within maxmemory. The section "Memory accounting" of ARCHITECTURE.md defines what counts as data,
-// what is overhead, and what eviction responds to.
+// Memory keeps a node within maxmemory by evicting keys from all of its shards. Only data counts toward the limit: the
+// shards that the node serves and its replicas of other nodes' shards. All other memory is overhead and never causes
+// eviction.
 package shard

@@ -21,7 +21,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// limited is a node's shards with a limit on their memory.
+// limitedNode is a set of shards with a memory limit.
 type limitedNode struct {
 	t      rapid.TB
 	actors *actor.ActorSystem
@@ -31,7 +31,7 @@ type limitedNode struct {
 	slots  *topology.Slots
 	shards []*shard.Handle
 	now    int64
-	events map[string]int // by name
+	events map[string]int // counts by event name
 }
 
 // Notify implements engine.Effects.
@@ -76,7 +76,7 @@ func (n *limitedNode) close() {
 	}
 }
 
-// do runs a command as a gateway does: what may need memory is refused if there is none.
+// do runs a command the way a gateway does: a command that may need memory is rejected if none is available.
 func (n *limitedNode) do(strs ...string) string {
 	args := make([][]byte, len(strs))
 	for i, w := range strs {
@@ -93,18 +93,18 @@ func (n *limitedNode) do(strs ...string) string {
 	}
 	in := slot.Of(args[key])
 	h := n.shards[n.slots.Shard(in)]
-	for !h.Mailbox.TryLock() { // it has just been started
+	for !h.Mailbox.TryLock() { // the actor may still be starting
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Unlock()
 	var out reply.Writer
 	if !h.Mailbox.Invoke(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
-		n.t.Fatal("a command has panicked")
+		n.t.Fatal("the command panicked")
 	}
 	return strings.TrimSpace(string(out.Buf))
 }
 
-// used adds up what all shards take.
+// used returns the total memory use of the shards.
 func (n *limitedNode) used() (sum int64) {
 	for _, h := range n.shards {
 		used, _ := h.Engine.MemoryUsage()
@@ -120,7 +120,8 @@ func (n *limitedNode) evicted() (sum int) {
 	return sum
 }
 
-// The limit holds whatever is written, and only keys go that the policy names.
+// TestMaxMemoryIsEnforced verifies that the limit holds for any writes, and that only keys allowed by the policy are
+// evicted.
 func TestMaxMemoryIsEnforced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const limit, largest = 64 << 10, 4 << 10
@@ -142,7 +143,7 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 					persistent[key] = true
 					delete(volatile, key)
 				} else if refused++; before <= limit-1<<10 {
-					t.Fatalf("%d: refused with %d bytes in use", i, before)
+					t.Fatalf("step %d: write rejected with only %d bytes in use", i, before)
 				}
 			case 3, 4, 5:
 				if n.do("SET", key, val, "EX", "100000000") == "+OK" {
@@ -156,11 +157,12 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 			default:
 				n.do("GET", key)
 			}
-			if got, maxUsed := n.used(), int64(limit+largest+2<<10); got > maxUsed { // what was written last comes on top
-				t.Fatalf("%d: %d bytes in use", i, got)
+			// The last write may exceed the limit.
+			if got, maxUsed := n.used(), int64(limit+largest+2<<10); got > maxUsed {
+				t.Fatalf("step %d: %d bytes in use, which exceeds the limit", i, got)
 			}
 			if got := n.memory.Used(); got < n.used()-int64(len(n.shards))*64 || got > n.used()+int64(len(n.shards))*64 {
-				t.Fatalf("%d: %d bytes in use are taken for %d", i, n.used(), got)
+				t.Fatalf("step %d: %d bytes in use, but %d accounted for", i, n.used(), got)
 			}
 		}
 		remaining := 0
@@ -170,13 +172,13 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 			}
 		}
 		if remaining < len(persistent) && (policy == keyspace.NoEviction || policy >= keyspace.VolatileLRU) {
-			t.Fatalf("%v: %d of %d keys without an expiry are left", policy, remaining, len(persistent))
+			t.Fatalf("%v: only %d of %d keys without an expiry remain", policy, remaining, len(persistent))
 		}
 		if policy == keyspace.NoEviction && n.evicted() > 0 || refused > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
-			t.Fatalf("%v: %d keys evicted, %d writes refused", policy, n.evicted(), refused)
+			t.Fatalf("%v: %d keys evicted, %d writes rejected", policy, n.evicted(), refused)
 		}
 		if n.events["evicted"] != n.evicted() {
-			t.Fatalf("%d events of %d evicted keys", n.events["evicted"], n.evicted())
+			t.Fatalf("%d events for %d evicted keys", n.events["evicted"], n.evicted())
 		}
 	})
 }

@@ -12,8 +12,8 @@ import (
 
 var elements = flag.Int("elements", 100_000, "size of the largest values that BenchmarkGrowth compares")
 
-// growing are commands whose cost must not grow with a value, or by its logarithm only. N stands for one of its
-// elements; what is added by one command of a line is removed by the next.
+// growthCommands lists commands whose cost must grow at most logarithmically with the size of the value. N stands for
+// one of the value's elements. Whatever one command in a sequence adds, the next one removes.
 var growthCommands = map[string]string{
 	"string": `GETRANGE string N N|SETRANGE string N x|GETBIT string N|SETBIT string N 1|BITFIELD string GET u8 N|BITFIELD_RO string GET u8 N|STRLEN string
 GET key:N|SET key:N 1|SET key:N 1 EX 100|GETSET key:N 1|GETEX key:N EX 100|INCR key:N|DECR key:N|INCRBY key:N 2|DECRBY key:N 2|INCRBYFLOAT key:N 2
@@ -32,7 +32,7 @@ ZRANDMEMBER zset|ZSCAN zset 0|GEOADD zset 13.4 52.5 new;GEODIST zset new new;GEO
 XACK stream g N-1;XCLAIM stream g c 0 N-1|XPENDING stream g|XINFO STREAM stream|XINFO GROUPS stream`,
 }
 
-// fill writes values with n elements.
+// fill creates values with n elements.
 func fill(h *enginetest.Harness, kind string, n int) {
 	part := 1000
 	add := func(first string, element func(i int) string) {
@@ -68,8 +68,8 @@ func fill(h *enginetest.Harness, kind string, n int) {
 	}
 }
 
-// BenchmarkGrowth is a table of what commands cost on values of 1,000 elements and more: the columns of a
-// command must be alike, but for what the processor's caches do not hold.
+// BenchmarkGrowth measures commands on values of 1,000 elements and more. The results for a command should be similar
+// at all sizes, apart from cache misses.
 //
 //	go test ./shard -run '^$' -bench Growth -benchtime 20000x -elements 10000000
 func BenchmarkGrowth(b *testing.B) {
@@ -93,7 +93,7 @@ func BenchmarkGrowth(b *testing.B) {
 	}
 }
 
-// instances returns the commands of a line, for different elements.
+// instances expands a line into commands for many random elements.
 func instances(line string, n int) (all [][][][]byte) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 4096 {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Makers make the values of compound types that come from another node.
+// Makers returns the constructors that build imported values of the collection types.
 func Makers() *keyspace.Makers {
 	return &keyspace.Makers{
 		keyspace.Hash:      hash.Maker(),

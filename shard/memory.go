@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Memory keeps a node within its maxmemory. It may be used from any goroutine. The section "Memory accounting" of
-// ARCHITECTURE.md describes what counts.
+// Memory keeps a node's data within maxmemory. It is safe for concurrent use. See engine.Memory for what counts as
+// data.
 type Memory struct {
 	engine.Memory
 	shards       []*Handle
@@ -28,8 +28,8 @@ type Memory struct {
 // reports whether calling it again can free more. The function must not block.
 func (m *Memory) SetReplicaCollector(f func() (more bool)) { m.freeReplicas.Store(&f) }
 
-// Watch makes f be told how long it took each time to evict keys, and how long the one that took longest; nil: nobody
-// wants to know.
+// SetLatencyHook sets a function that is called after each round of eviction, with the duration of the round and that
+// of its slowest single eviction. A nil f removes the hook.
 func (m *Memory) SetLatencyHook(f func(total, longest time.Duration)) {
 	if f == nil {
 		m.latencyHook.Store(nil)
@@ -38,29 +38,30 @@ func (m *Memory) SetLatencyHook(f func(total, longest time.Duration)) {
 	m.latencyHook.Store(&f)
 }
 
-// keptEvictors is how many evictors are kept: one for each event loop that evicts at the same time.
+// maxIdleEvictors is the number of evictors kept for reuse. Each event loop that evicts concurrently needs its own.
 const maxIdleEvictors = 64
 
-// NewMemory returns the Memory of a node without shards.
+// NewMemory returns a Memory without shards. Call SetShards to add them.
 func NewMemory() *Memory { return &Memory{idleEvictors: make(chan *evictor, maxIdleEvictors)} }
 
-// Serve sets the node's shards. Nobody may use m meanwhile.
+// SetShards sets the node's shards. It must not be called concurrently with any other use of m.
 func (m *Memory) SetShards(shards []*Handle) { m.shards = shards }
 
-// Room tells whether a node has any.
+// MemoryState describes a node's memory use relative to maxmemory.
 type MemoryState uint8
 
 const (
-	// Enough: no more is in use than maxmemory allows.
+	// WithinLimit means that memory use does not exceed maxmemory.
 	WithinLimit MemoryState = iota
-	// Scarce: more is in use, and keys are being evicted or deleted values are being freed.
+	// Reclaiming means that memory use exceeds maxmemory, and that keys are being evicted or deleted values are being
+	// freed.
 	Reclaiming
-	// NoRoom: more is in use, and no key may be evicted.
+	// OutOfMemory means that memory use exceeds maxmemory and that no key can be evicted.
 	OutOfMemory
 )
 
-// MakeRoom evicts keys as long as the node has more in use than it may, and for a bounded time. own is the shard whose
-// mailbox the caller owns, or nil.
+// Reclaim evicts keys until the node is within maxmemory or a time limit is reached. locked is the shard whose mailbox
+// lock the caller holds, or nil.
 func (m *Memory) Reclaim(locked *Handle, o *engine.Eviction) MemoryState {
 	if m.OverLimit() && m.Freeing() && m.freeDeleted(locked) {
 		return Reclaiming
@@ -92,12 +93,12 @@ func (m *Memory) Reclaim(locked *Handle, o *engine.Eviction) MemoryState {
 	return result
 }
 
-// maxFreeTime is how long one MakeRoom may spend on freeing deleted values.
+// maxFreeTime is how long one call of Reclaim may spend freeing deleted values.
 const maxFreeTime = 500 * time.Microsecond
 
-// freeDeleted frees deleted values until the node is within its limit. It reports whether it stopped early, because time
-// ran out or a shard was busy. The caller must then neither evict keys nor refuse a write, because the memory is about to
-// become available. own is as in MakeRoom.
+// freeDeleted frees deleted values until the node is within its limit. It reports whether it stopped early because time
+// ran out or a shard was busy. In that case the caller must neither evict keys nor reject a write, because the memory
+// is about to become available. locked is as in Reclaim.
 func (m *Memory) freeDeleted(locked *Handle) (unfinished bool) {
 	for began := time.Now(); m.OverLimit(); {
 		if time.Since(began) > maxFreeTime {
@@ -135,15 +136,15 @@ func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 	return freed, busy
 }
 
-// Keep evicts keys while the node has more in use than it may, for about as long as patience says.
+// EnforceLimit evicts keys until the node is within maxmemory, no key can be evicted, or roughly timeout has passed.
 func (m *Memory) EnforceLimit(o *engine.Eviction, timeout time.Duration) {
 	for end := time.Now().Add(timeout); m.Reclaim(nil, o) == Reclaiming && time.Now().Before(end); {
-		runtime.Gosched() // event loops come first
+		runtime.Gosched() // let the event loops run first
 	}
 }
 
-// evictionTime returns how long one MakeRoom may take, as Redis has it: up to 500 µs for a tenacity of 10, then 15 % more
-// for each, and as long as it takes for 100.
+// evictionTimeLimit returns how long one call of Reclaim may evict keys. As in Redis, the limit grows linearly to 500
+// µs at a tenacity of 10, then by 15% per step, and is unbounded at 100.
 func evictionTimeLimit(tenacity int) time.Duration {
 	const usual = 10
 	switch {
@@ -155,21 +156,21 @@ func evictionTimeLimit(tenacity int) time.Duration {
 	return math.MaxInt64
 }
 
-// evictor chooses keys of all shards of a node, and evicts them.
+// evictor selects keys from all shards of a node and evicts them.
 type evictor struct {
 	*Memory
-	locked         *Handle // see MakeRoom
+	locked         *Handle // see Reclaim
 	pool           evict.Pool
-	random         func() uint64 // random numbers
-	cumulativeKeys []int64       // how many keys can be evicted in a shard and all before it
-	drawsLeft      int           // how often to draw a shard until they are counted again
-	current        int           // the shard that is being visited
+	random         func() uint64 // source of random numbers
+	cumulativeKeys []int64       // running total of evictable keys, by shard
+	drawsLeft      int           // calls of pickShard until cumulativeKeys is rebuilt
+	current        int           // index of the shard being visited
 	victim         *evict.Candidate
-	progressed     bool // the last visit has freed memory, or found something
+	progressed     bool // the last visit freed memory or found a candidate
 	sampleFunc     Func
 	evictFunc      Func
-	onLatency      *func(all, longest time.Duration) // see Watch
-	longest        time.Duration                     // that it took to remove a key
+	onLatency      *func(all, longest time.Duration) // see SetLatencyHook
+	longest        time.Duration                     // slowest single eviction of this round
 }
 
 func newEvictor(m *Memory) *evictor {
@@ -179,13 +180,13 @@ func newEvictor(m *Memory) *evictor {
 }
 
 const (
-	// evictionsPerLook is after how many keys the evictor looks at the clock.
+	// evictionsPerClockCheck is the number of evictions between two checks of the time limit.
 	evictionsPerClockCheck = 16
-	// maxInVain is how often it tries in vain before it looks at all shards.
+	// maxFailedAttempts is the number of consecutive failed attempts after which the evictor samples all shards.
 	maxFailedAttempts = 64
-	// maxSurveys is how often it does that while it can evict none of the keys that it finds.
+	// maxFullPasses limits the passes over all shards that find candidates but lead to no eviction.
 	maxFullPasses = 3
-	// surveyTries is how often it then tries to own a busy shard.
+	// fullPassLockAttempts is how many times such a pass tries to lock a busy shard.
 	fullPassLockAttempts = 100
 	lockRetryDelay       = 50 * time.Microsecond
 )
@@ -205,17 +206,18 @@ func (v *evictor) run(began time.Time, timeout time.Duration) MemoryState {
 			return OutOfMemory
 		default:
 			if fullPasses++; fullPasses == maxFullPasses {
-				return Reclaiming // sagas, or other goroutines, hold what can be evicted
+				return Reclaiming // the evictable keys are locked by sagas or other goroutines
 			}
 		}
 	}
 	return WithinLimit
 }
 
-// one samples keys of one shard, and evicts the best of those that are known.
+// evictOne samples the keys of one shard and evicts the best candidate in the pool. It reports whether it freed any
+// memory.
 func (v *evictor) evictOne() bool {
 	if v.visit(v.pickShard(), v.sampleFunc, 1); v.progressed {
-		return true // it had something to free
+		return true // the shard freed deleted values instead
 	}
 	for {
 		c, ok := v.pool.PopBest()
@@ -229,14 +231,14 @@ func (v *evictor) evictOne() bool {
 	}
 }
 
-// draw returns a shard, each about as often as it has keys to evict.
+// pickShard returns a random shard, weighted by the approximate number of evictable keys.
 func (v *evictor) pickShard() int {
 	if v.drawsLeft == 0 {
 		v.cumulativeKeys, v.drawsLeft = v.cumulativeKeys[:0], len(v.shards)
 		n := int64(0)
 		for _, h := range v.shards {
 			if h.RemotePrimary() == 0 {
-				n += 1 + max(h.Engine.Evictable.Load(), 0) // which is old: it may have got some, and lost more than it had
+				n += 1 + max(h.Engine.Evictable.Load(), 0) // the count is stale, so it may be too low or even negative
 			}
 			v.cumulativeKeys = append(v.cumulativeKeys, n)
 		}
@@ -246,7 +248,8 @@ func (v *evictor) pickShard() int {
 	return min(sort.Search(len(v.cumulativeKeys), func(i int) bool { return v.cumulativeKeys[i] > at }), len(v.shards)-1)
 }
 
-// visit runs f on a shard, unless that is not on this node, or busy each time that it tries.
+// visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
+// after the given number of tries.
 func (v *evictor) visit(at int, f Func, tries int) (visited bool) {
 	v.current, v.progressed = at, false
 	h := v.shards[at]
@@ -261,7 +264,7 @@ func (v *evictor) visit(at int, f Func, tries int) (visited bool) {
 	return true
 }
 
-// acquire takes the ownership of a shard's mailbox. Between two tries it sleeps, as the owner may wait for a processor.
+// tryLock tries to lock a shard's mailbox. It sleeps between tries, because the lock holder may be waiting for a CPU.
 func tryLock(h *Handle, tries int) bool {
 	for ; !h.Mailbox.TryLock(); time.Sleep(lockRetryDelay) {
 		if tries--; tries == 0 {
@@ -287,7 +290,7 @@ func (v *evictor) evict(e *engine.Engine) {
 	v.longest = max(v.longest, time.Since(began))
 }
 
-// survey looks at all shards, and tells whether there is anything to evict.
+// sampleAllShards samples the shards in turn and reports whether any of them has an evictable key.
 func (v *evictor) sampleAllShards() bool {
 	v.SetNothingToEvict()
 	for i, h := range v.shards {

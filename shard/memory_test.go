@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// many runs a command that has n more words, made by word.
+// doMany runs a command line extended with n groups of generated arguments.
 func doMany(h *enginetest.Harness, line string, n int, word func(i int) string) {
 	args := strings.Fields(line)
 	for i := range n {
@@ -20,16 +20,15 @@ func doMany(h *enginetest.Harness, line string, n int, word func(i int) string) 
 	h.DoArgs(args...)
 }
 
-// TestSmallCollectionsAreSmall holds the memory of collections, as the arena counts it, to
-// what their elements take in Redis's own formats and an eighth: nothing else may be kept for
-// them, in the arena or on Go's heap.
+// TestSmallCollectionsAreSmall verifies that a small collection takes at most an eighth more arena memory than its
+// elements do in Redis's formats, and nothing on the Go heap.
 func TestSmallCollectionsAreSmall(t *testing.T) {
 	const keys = 200
 	for _, c := range []struct {
 		line  string
 		n     int
 		word  func(i int) string
-		bytes int // of the elements in a listpack or an intset
+		bytes int // size of the elements in a listpack or intset
 	}{
 		{"HSET hash:%d", 10, func(i int) string { return fmt.Sprintf("field:%d value:%d", i, i) }, 180},
 		{"SADD set:%d", 50, func(i int) string { return fmt.Sprint(70000 + i) }, 200},
@@ -51,25 +50,24 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 			}
 			ks := h.Engine.KS
 			if got, most := int(ks.Arena.Used())/keys, (c.bytes+40)*9/8; got > most {
-				t.Errorf("%s, one by one %v: %d bytes a key, want %d at most", c.line, single, got, most)
+				t.Errorf("%s (one element at a time: %v): %d bytes per key, want at most %d", c.line, single, got, most)
 			}
 			if o := ks.Object(h.Record(strings.Fields(fmt.Sprintf(c.line, 7))[1])); o != nil {
-				t.Errorf("%s: an object on Go's heap", c.line)
+				t.Errorf("%s: stored as an object on the Go heap", c.line)
 			}
 			ks.Flush(0)
 			for ks.HasGarbage() {
 				ks.Collect(1000)
 			}
 			if ks.Arena.Used() != 0 || ks.Arena.Resident() != 0 {
-				t.Errorf("%s: %d bytes stay, %d resident", c.line, ks.Arena.Used(), ks.Arena.Resident())
+				t.Errorf("%s: %d bytes still used and %d resident after a flush", c.line, ks.Arena.Used(), ks.Arena.Resident())
 			}
 		}
 	}
 }
 
-// TestNothingStaysOfCollections runs random commands on all types, which grow over the limits
-// of their small forms and are replaced by each other, some undone; once all keys are gone
-// nothing may be left of them.
+// TestCollectionsDoNotLeak runs random commands on all types, so that values outgrow their small encodings and replace
+// each other, and rolls some of them back. No memory may remain once all keys are gone.
 func TestCollectionsDoNotLeak(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
@@ -112,7 +110,7 @@ func TestCollectionsDoNotLeak(t *testing.T) {
 			ks.Collect(1000)
 		}
 		if ks.Arena.Used() != 0 || ks.Arena.Resident() != 0 {
-			t.Fatalf("%d bytes stay, %d resident", ks.Arena.Used(), ks.Arena.Resident())
+			t.Fatalf("%d bytes still used and %d resident after a flush", ks.Arena.Used(), ks.Arena.Resident())
 		}
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestExportAllocatesLittle: what a move leaves to the garbage collector is about what it
-// sends. Its cycles, more than the moves themselves, are what clients wait for.
+// TestExportAllocatesLittle verifies that a move allocates about as much as it sends. Garbage collection delays clients
+// more than the move itself does.
 func TestExportAllocatesLittle(t *testing.T) {
 	m := newMover(t, 1)
 	value := strings.Repeat("v", 64)
@@ -28,8 +28,8 @@ func TestExportAllocatesLittle(t *testing.T) {
 	}
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; sent < 20000*len(value) || got > 3*uint64(sent) {
-		t.Errorf("%d bytes are allocated to send %d", got, sent)
+		t.Errorf("allocated %d bytes to send %d", got, sent)
 	} else {
-		t.Logf("%.2f bytes for each that is sent", float64(got)/float64(sent))
+		t.Logf("%.2f bytes allocated per byte sent", float64(got)/float64(sent))
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/enginetest"
 )
 
-// BenchmarkWriteWhileMoving is a SET of a shard that the walk of a move has been through, with
-// chunks made of all that has changed after each hundred: what a write costs more meanwhile.
+// BenchmarkWriteWhileMoving measures the overhead that a move adds to a SET of a key that the scan has already copied.
+// The changes are exported after every hundred writes.
 func BenchmarkWriteWhileMoving(b *testing.B) {
 	for _, keys := range []int{100, 100_000} {
 		for _, size := range []int{64, 4096} {

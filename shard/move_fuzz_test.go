@@ -10,9 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// FuzzImportChunk gives an import bytes from a stranger, as one chunk or as a
-// sequence of operations in a right one. Nothing panics; what was taken without an
-// error can be read by every command.
+// FuzzImportChunk feeds arbitrary bytes to an import, either as a whole chunk or as the operations in a valid one.
+// Nothing may panic, and any data that is accepted must be readable.
 func FuzzImportChunk(f *testing.F) {
 	m := newMover(fuzzTB{f}, 2)
 	for range 400 {
@@ -50,7 +49,7 @@ func FuzzImportChunk(f *testing.F) {
 		e.Close()
 		e.BeginImport(7, shard.Makers())
 		if whole {
-			_ = e.ImportChunk(b) // an error is right, a panic is not
+			_ = e.ImportChunk(b) // errors are fine; panics are not
 			e.AbortImport()
 			return
 		}
@@ -74,13 +73,13 @@ func FuzzImportChunk(f *testing.F) {
 	})
 }
 
-// outside lets a harness made before the fuzz target be used in it.
+// fuzzTB lets the fuzz target use a harness that was created outside it.
 type fuzzTB struct{ testing.TB }
 
 func (fuzzTB) Helper()        {}
 func (fuzzTB) Cleanup(func()) {}
 
-// read runs commands that look at all there is.
+// readAll runs commands that read all of the shard's data.
 func readAll(h *enginetest.Harness) {
 	_ = dump(h)
 	for db := range 3 {

@@ -14,19 +14,19 @@ import (
 
 func (m *mover) remaining() int { return m.source.Engine.ExportProgress().Remaining }
 
-// bounded moves a chunk and checks its size.
+// boundedChunk transfers a chunk and checks its size.
 func (m *mover) boundedChunk(size int) bool {
 	m.t.Helper()
 	before := len(m.chunks)
 	moved := m.chunk(size)
 	if len(m.chunks) > before && len(m.chunks[before]) > size+100 {
-		m.t.Fatalf("a chunk of %d bytes", len(m.chunks[before]))
+		m.t.Fatalf("chunk of %d bytes is too large", len(m.chunks[before]))
 	}
 	return moved
 }
 
-// A large value travels in parts while it changes: each call's work is bounded, and
-// little is left for the time after the seal.
+// TestMoveOfChangingLargeValue verifies that a large value is sent in bounded chunks while it changes, and that little
+// remains to be sent after the seal.
 func TestMoveOfChangingLargeValue(t *testing.T) {
 	const many = 200_000
 	big := 50_000
@@ -35,7 +35,7 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 		name   string
 		fill   func(from, to int) []string
 		change func(m *mover, i int) []string
-		sealed int // chunks after the seal at most
+		sealed int // maximum number of chunks after the seal
 	}{
 		{"hash", func(from, to int) []string {
 			return pairs("HSET", from, to, func(i int) []string { return []string{at(i), fmt.Sprint(i)} })
@@ -99,11 +99,11 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 					i++
 				}
 				if i > 100_000 {
-					t.Fatalf("the export does not come near its end: %d left", m.remaining())
+					t.Fatalf("the export is not converging: %d keys remain", m.remaining())
 				}
 			}
 			if len(m.chunks) < 10 {
-				t.Fatal("it has travelled in one piece")
+				t.Fatal("the value was sent in too few chunks")
 			}
 			before := len(m.chunks)
 			m.finish()
@@ -123,17 +123,17 @@ func pairs(name string, from, to int, f func(i int) []string) []string {
 	return line
 }
 
-// same checks that the target has what the source was sealed with.
+// checkTargetEqualsSource checks that the target has the data that the source had when it was sealed.
 func (m *mover) checkTargetEqualsSource() {
 	m.t.Helper()
 	want := m.reopenSource()
 	if got := dump(m.target); got != want {
-		m.t.Fatalf("the target has\n%s\nthe source\n%s", diff(got, want), diff(want, got))
+		m.t.Fatalf("only on the target:\n%s\nonly on the source:\n%s", diff(got, want), diff(want, got))
 	}
 }
 
-// What is large and changes as a whole all the time waits for the seal, so that the
-// rest gets on, and is complete then.
+// TestMoveOfHotLargeValue verifies that a large value that is constantly rewritten does not keep the export from making
+// progress, and is complete after the seal.
 func TestMoveOfHotLargeValue(t *testing.T) {
 	long := strings.Repeat("l", 400_000)
 	toggle := strings.NewReplacer("lll", "mmm", "mmm", "lll")
@@ -163,7 +163,7 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 				for m.boundedChunk(1000) {
 				}
 				if left := m.remaining(); left > 0 {
-					t.Errorf("%d left", left)
+					t.Errorf("%d keys remain", left)
 				}
 				m.finish()
 				m.checkTargetEqualsSource()
@@ -172,7 +172,8 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 	}
 }
 
-// What has travelled of a long element is void once its key had to wait for a saga.
+// TestLongElementInterrupted verifies that a long element arrives intact when its transfer is interrupted by a saga
+// that locks the key.
 func TestLongElementInterrupted(t *testing.T) {
 	for _, fill := range [][]string{{"HSET", "?", "f"}, {"RPUSH", "?", "f"}, {"HSET", "?"}} {
 		m := newMover(t, 1)
@@ -187,7 +188,7 @@ func TestLongElementInterrupted(t *testing.T) {
 		for range 5 {
 			m.chunk(1000)
 		}
-		for _, key := range []string{"b", "a"} { // b is the first in the order of slots
+		for _, key := range []string{"b", "a"} { // b comes first in slot order
 			saga := &liveSaga{id: m.sagas + 1}
 			m.sagas++
 			m.live = append(m.live, saga)
@@ -205,8 +206,8 @@ func TestLongElementInterrupted(t *testing.T) {
 	}
 }
 
-// A SCAN and an HSCAN that begin at the source and end at the target meet whatever
-// was there all the time.
+// TestScanCursorSurvivesMove verifies that a SCAN and an HSCAN that start on the source and finish on the target return
+// everything that existed throughout.
 func TestScanCursorSurvivesMove(t *testing.T) {
 	m := newMover(t, 1)
 	for i := range 3000 {
@@ -231,14 +232,14 @@ func TestScanCursorSurvivesMove(t *testing.T) {
 		for _, what := range []string{"key ", "field "} {
 			name := fmt.Sprint(what, i)
 			if !seen[fmt.Sprint(len(name), " ", name)] && !seen[fmt.Sprint(len(name), " ", name, " ", "$1 v")] {
-				t.Fatalf("%s was not met", name)
+				t.Fatalf("the scan did not return %s", name)
 			}
 		}
 	}
 }
 
-// Watches do not survive a move: a version from the source never passes for one of
-// the target.
+// TestWatchedKeysCountAsChanged verifies that watches do not survive a move: a version from the source never validates
+// on the target.
 func TestWatchedKeysCountAsChanged(t *testing.T) {
 	m := newMover(t, 1)
 	m.do([]string{"SET", "k", "1"})
@@ -249,18 +250,18 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 	m.begin()
 	m.finish()
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
-		t.Error("without a watch at the target:", got)
+		t.Error("unchanged without a watch on the target:", got)
 	}
 	theirs := m.target.DoArgs("~watch", "k")[1:]
 	if got := m.target.DoArgs("~unchanged", "k", version); got != ":0" {
-		t.Error("with somebody else's watch at the target:", got)
+		t.Error("unchanged with another client's watch on the target:", got)
 	}
 	if got := m.target.DoArgs("~unchanged", "k", theirs); got != ":1" {
-		t.Error("their own:", got)
+		t.Error("changed for a watch made on the target:", got)
 	}
 }
 
-// After the move the source's data is freed bit by bit, and it can be filled again.
+// TestMoveAndMoveBack verifies that the source frees its data after a move and can then receive the shard again.
 func TestMoveAndMoveBack(t *testing.T) {
 	m := newMover(t, 3)
 	for range 300 {
@@ -276,7 +277,7 @@ func TestMoveAndMoveBack(t *testing.T) {
 		ticks++
 	}
 	if got := dump(m.source); got != "" || m.source.Engine.KS.Arena.Used() != 0 {
-		t.Fatalf("left at the source: %s", got)
+		t.Fatalf("data remains on the source: %s", got)
 	}
 	m.source, m.target, m.ended = m.target, m.source, false
 	m.target.Engine.Close()
@@ -285,11 +286,11 @@ func TestMoveAndMoveBack(t *testing.T) {
 	m.target.Engine.BeginImport(8, shard.Makers())
 	m.finish()
 	if got := dump(m.target); got != want {
-		t.Fatalf("back is\n%s\nwent\n%s", diff(got, want), diff(want, got))
+		t.Fatalf("only after moving back:\n%s\nonly before:\n%s", diff(got, want), diff(want, got))
 	}
 }
 
-// An aborted move leaves the source as it was, and nothing at the target.
+// TestAbortedMove verifies that an aborted move leaves the source unchanged and nothing on the target.
 func TestAbortedMove(t *testing.T) {
 	m := newMover(t, 4)
 	for range 100 {
@@ -312,10 +313,10 @@ func TestAbortedMove(t *testing.T) {
 	for m.target.Engine.Tick(m.target.Now) {
 	}
 	if got := dump(m.source); got != want {
-		t.Fatalf("the source is changed")
+		t.Fatalf("the source has changed")
 	}
 	if err := m.target.Engine.ImportChunk(m.chunks[0]); err == nil {
-		t.Error("a chunk after the end is taken")
+		t.Error("a chunk was accepted after the import was aborted")
 	}
 	m.ended = false
 	m.begin()
@@ -323,7 +324,7 @@ func TestAbortedMove(t *testing.T) {
 	m.checkTargetEqualsSource()
 }
 
-// TestMoveOfLargeValues is TestMoveOfEverything for one large value, in small chunks.
+// TestMoveOfLargeValues is like TestMoveOfEverything, but for a single large value in small chunks.
 func TestMoveOfLargeValues(t *testing.T) {
 	element := func(m *mover) string {
 		if m.rand.Intn(50) == 0 {
@@ -412,8 +413,8 @@ func TestMoveOfLargeValues(t *testing.T) {
 	}
 }
 
-// A chunk taken twice does nothing; one that comes too early, or of another move, is
-// refused and does no harm.
+// TestChunksOutOfOrder verifies that a duplicate chunk is ignored, and that a chunk that arrives early or belongs to
+// another move is rejected without harm.
 func TestChunksOutOfOrder(t *testing.T) {
 	m := newMover(t, 1)
 	for range 100 {
@@ -436,10 +437,10 @@ func TestChunksOutOfOrder(t *testing.T) {
 		}
 	}
 	if err := e.EndImport(0); err == nil {
-		t.Fatal("an import ends before its end")
+		t.Fatal("EndImport accepted an incomplete import")
 	}
 	m.finish()
 	if got, want := dump(m.target), m.reopenSource(); got != want {
-		t.Fatalf("the target has\n%s\nthe source\n%s", diff(got, want), diff(want, got))
+		t.Fatalf("only on the target:\n%s\nonly on the source:\n%s", diff(got, want), diff(want, got))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// copied returns what is at the target so far.
+// copied returns the data that has been sent to the target so far.
 func (m *mover) copied() *keyspace.Keyspace {
 	m.t.Helper()
 	ks := m.source.Engine.KS
@@ -23,7 +23,7 @@ func (m *mover) copied() *keyspace.Keyspace {
 	var ops []byte
 	for _, c := range m.chunks[1:] {
 		if ops = append(ops, c[25:]...); c[0] != 1 {
-			continue // they go on in the next chunk
+			continue // the operations continue in the next chunk
 		}
 		if err := in.Apply(ops); err != nil {
 			m.t.Fatal(err)
@@ -34,7 +34,7 @@ func (m *mover) copied() *keyspace.Keyspace {
 	return copied
 }
 
-// calm is a random command that gives no key an expiry.
+// commandWithoutExpiry returns a random command that sets no expiry.
 func (m *mover) commandWithoutExpiry() []string {
 	m.generator = nil
 	defer func() { m.generator = m.commandWithoutExpiry }()
@@ -45,7 +45,7 @@ func (m *mover) commandWithoutExpiry() []string {
 	}
 }
 
-// drain sends what there is, and ends sagas until there is nothing more.
+// drain sends all available chunks, ending sagas as needed, until nothing remains.
 func (m *mover) drain() {
 	m.t.Helper()
 	for {
@@ -56,14 +56,14 @@ func (m *mover) drain() {
 			return
 		}
 		if len(m.live) == 0 {
-			m.t.Fatalf("nobody is in the way, and not all comes: %+v", p)
+			m.t.Fatalf("the export is stuck although no saga is running: %+v", p)
 		}
 		m.endSaga(m.rand.Intn(len(m.live)))
 	}
 }
 
-// TestCopyHasNothingOfRunningSagas: what these have changed may be undone, and nothing tells
-// a copy of it.
+// TestSnapshotExcludesUncommittedChanges verifies that the changes of running sagas are not copied, because the copy
+// would not be told if they were rolled back.
 func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 	running := 0
 	for seed := range uint64(30) {
@@ -95,8 +95,8 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 	}
 }
 
-// TestLogGoesOnFromACopy: once a walk has nothing left, its copy is what the records of the
-// node's log that come from then on are for.
+// TestLogContinuesFromSnapshot verifies that once a scan has nothing left to send, the log records that follow apply to
+// its copy.
 func TestLogContinuesFromSnapshot(t *testing.T) {
 	running := 0
 	for seed := range uint64(20) {
@@ -137,7 +137,8 @@ func TestLogContinuesFromSnapshot(t *testing.T) {
 	}
 }
 
-// TestWalkUnderSagas: a walk comes to its end though a saga always holds each of its keys.
+// TestScanFinishesUnderConstantLocks verifies that a scan finishes even if each of its keys is always locked by some
+// saga.
 func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	m := newMover(t, 1)
 	keys := []string{"a", "b", "big"}
@@ -156,9 +157,9 @@ func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	m.begin()
 	for n := 0; m.remaining() > 0; n++ {
 		if n > 100 {
-			t.Fatalf("it does not come to its end: %+v", m.source.Engine.ExportProgress())
+			t.Fatalf("the scan does not finish: %+v", m.source.Engine.ExportProgress())
 		}
-		begin() // waits for the one before
+		begin() // waits for the previous saga
 		m.end(m.live[0], engine.TaskCommit)
 		m.live = m.live[1:]
 		m.chunk(64 << 10)

@@ -21,11 +21,11 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// mover is a shard on its way from source to target.
+// mover moves a shard from a source engine to a target engine.
 type mover struct {
 	t         testing.TB
 	source    *enginetest.Harness
-	shadow    *shadow.Shadow // of the source
+	shadow    *shadow.Shadow // shadow of the source
 	target    *enginetest.Harness
 	rand      *rng.Rand
 	live      []*liveSaga
@@ -33,8 +33,8 @@ type mover struct {
 	ended     bool
 	chunks    [][]byte
 	move      uint64
-	generator func() []string // what commands there are, if not all
-	skew      int64           // of the target's clock, milliseconds
+	generator func() []string // if not nil, replaces the default command generator
+	skew      int64           // offset of the target's clock, in milliseconds
 }
 
 type liveSaga struct {
@@ -62,7 +62,7 @@ func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *move
 	return m
 }
 
-// setForms says up to how many elements, how long, values have their small form.
+// setEncodingLimits sets the number and size of elements up to which values use their small encodings.
 func (m *mover) setEncodingLimits(entries, value int) {
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.HashMaxEntries, h.Config.ZSetMaxEntries, h.Config.SetMaxIntset = entries, entries, entries
@@ -74,7 +74,7 @@ type noEffects struct{}
 
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
-// Answer implements engine.Coordinators.
+// Respond implements engine.Coordinators.
 func (m *mover) Respond(*engine.SagaResponse) {}
 
 func (m *mover) begin() {
@@ -83,7 +83,7 @@ func (m *mover) begin() {
 	m.target.Engine.BeginImport(7, shard.Makers())
 }
 
-// chunk moves one chunk and tells whether there was one.
+// chunk transfers one chunk and reports whether there was one.
 func (m *mover) chunk(size int) bool {
 	m.t.Helper()
 	chunk, done := m.source.Engine.ExportChunk(m.move, size)
@@ -98,7 +98,7 @@ func (m *mover) chunk(size int) bool {
 	return true
 }
 
-// finish ends all sagas, seals the source, moves the rest and opens the target.
+// finish seals the source, ends all sagas, transfers the remaining chunks and opens the target.
 func (m *mover) finish() {
 	m.t.Helper()
 	m.source.Engine.Seal()
@@ -107,7 +107,7 @@ func (m *mover) finish() {
 	}
 	for !m.ended {
 		if !m.chunk(64<<10) && !m.ended {
-			m.t.Fatalf("sealed, and not all comes: %+v", m.source.Engine.ExportProgress())
+			m.t.Fatalf("the export is stuck after the seal: %+v", m.source.Engine.ExportProgress())
 		}
 	}
 	m.shadow.Compare()
@@ -123,7 +123,7 @@ func TestMoveOfEverything(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			m := newMover(t, seed)
-			if seed%4 == 0 { // large values of the small forms
+			if seed%4 == 0 { // large values in the small encodings
 				m.setEncodingLimits(100_000, 64<<10)
 			}
 			for range 60 {
@@ -140,13 +140,13 @@ func TestMoveOfEverything(t *testing.T) {
 			m.finish()
 			want := m.reopenSource()
 			if got := dump(m.target); got != want {
-				t.Fatalf("the target has\n%s\nthe source\n%s", diff(got, want), diff(want, got))
+				t.Fatalf("only on the target:\n%s\nonly on the source:\n%s", diff(got, want), diff(want, got))
 			}
 		})
 	}
 }
 
-// reopenSource describes what the source had when it was sealed.
+// reopenSource unseals the source and returns a dump of its data.
 func (m *mover) reopenSource() string {
 	m.source.Engine.Unseal()
 	return dump(m.source)
@@ -161,7 +161,7 @@ func (m *mover) key() string {
 	return fmt.Sprint("k", m.rand.Intn(24))
 }
 
-// text is mostly short, and now and then longer than what travels in one part.
+// text returns a random string that is usually short, but sometimes too long to be sent in one piece.
 func (m *mover) text() string {
 	switch m.rand.Intn(40) {
 	case 0:
@@ -174,7 +174,7 @@ func (m *mover) text() string {
 	return fmt.Sprint("v", m.rand.Intn(1000))
 }
 
-// line is a random command on one key.
+// line returns a random command on one key.
 func (m *mover) line() []string {
 	if m.generator != nil {
 		return m.generator()
@@ -217,7 +217,7 @@ func (m *mover) line() []string {
 	return []string{m.pick("~del", "PERSIST", "~touch"), m.pick("s", "h", "t", "z", "l", "n") + k}
 }
 
-// stream is a random command on a stream.
+// stream returns a random command on a stream.
 func (m *mover) stream(key string) []string {
 	consumer, n := m.pick("a", "b", "c"), fmt.Sprint(m.rand.Intn(40))
 	switch m.rand.Intn(8) {
@@ -235,8 +235,7 @@ func (m *mover) stream(key string) []string {
 	return []string{"XADD", key, "MAXLEN", "300", "*", m.pick("f", "e"), m.text()}
 }
 
-// many makes a command with several elements; rarely so many that a value of them
-// is large.
+// many returns a command with several elements, occasionally enough to make the value large.
 func (m *mover) many(name, key string, width int, text func() string) []string {
 	line := []string{name, key}
 	n := 1 + m.rand.Intn(4)
@@ -283,7 +282,7 @@ func (m *mover) listEdit(key string) []string {
 	return []string{m.pick("LPOP", "RPOP"), key, fmt.Sprint(1 + m.rand.Intn(30))}
 }
 
-// change does something random to the source.
+// change makes a random change to the source.
 func (m *mover) change() {
 	h := m.source
 	h.DB = m.rand.Intn(3)
@@ -312,7 +311,7 @@ func (m *mover) change() {
 	}
 }
 
-// rename is a command that renames one key to another. Who runs it has both of them.
+// rename returns a command that renames one key to another. The caller must have exclusive access to both.
 func (m *mover) rename(kinds ...string) []string {
 	for {
 		if from, to := m.pick(kinds...)+m.key(), m.pick(kinds...)+m.key(); from != to {
@@ -321,7 +320,7 @@ func (m *mover) rename(kinds ...string) []string {
 	}
 }
 
-// do runs a command unless it would have to wait.
+// do runs a command, unless it would have to wait for a lock.
 func (m *mover) do(line []string) {
 	r := m.request(line)
 	m.source.Engine.Handle(&r)
@@ -351,8 +350,7 @@ func (m *mover) resolve(line []string) (*command.Info, [][]byte, int) {
 	return info, args, info.KeyPos
 }
 
-// inline runs some commands as a program that owns the shard does, and
-// keeps or undoes them.
+// inline runs a few commands as an inline saga does, and then commits or rolls them back.
 func (m *mover) inline() {
 	if m.source.Engine.AnyLocked() {
 		return
@@ -414,7 +412,7 @@ func (m *mover) end(s *liveSaga, how engine.TaskKind) {
 	m.source.Engine.HandleTask(&engine.Task{Kind: how, Saga: s.id, Attempt: 1, Now: m.source.Now})
 }
 
-// dump describes all of a shard: values, encodings and expiries.
+// dump describes all of a shard's data: values, encodings and expiries.
 func dump(h *enginetest.Harness) string {
 	var lines []string
 	for db := range keyspace.Databases {
@@ -430,7 +428,7 @@ func dump(h *enginetest.Harness) string {
 	return strings.Join(lines, "\n")
 }
 
-// brief stands for texts: their beginning, number and digest.
+// summarize returns the first few strings, their number and a hash of all of them.
 func summarize(texts []string) string {
 	digest := fnv.New64a()
 	for _, text := range texts {
@@ -466,7 +464,7 @@ func content(h *enginetest.Harness, key string) []string {
 	}
 }
 
-// bulks returns the texts of a reply that is an array.
+// bulks runs a command and returns the strings in its array reply.
 func bulks(h *enginetest.Harness, strs ...string) (texts []string) {
 	var args [][]byte
 	for _, w := range strs {
@@ -485,7 +483,7 @@ func bulks(h *enginetest.Harness, strs ...string) (texts []string) {
 	return texts
 }
 
-// diff returns the beginnings of the lines of a that are not in b.
+// diff returns the start of each line of a that is not in b.
 func diff(a, b string) string {
 	in := map[string]bool{}
 	for _, l := range strings.Split(b, "\n") {

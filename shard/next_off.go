@@ -4,5 +4,5 @@ package shard
 
 import "github.com/troupedb/troupe/shard/engine"
 
-// later are the commands of a later version, see next_on.go.
+// nextVersionCommands is empty except in builds with the tag "next", which simulate a later version.
 var nextVersionCommands []engine.Command

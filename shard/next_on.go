@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// A build with the tag "next" stands for a later version, in tests of clusters that are
-// being upgraded: it has a command more for each way that commands go, here and in
-// gateway/conn. Their numbers are the last ones, which no real command gets.
+// nextVersionCommands simulates a later version in tests of rolling upgrades. A build with the tag "next" has one extra
+// command for each route, here and in gateway/commands. They use the highest command numbers, which no real command
+// gets.
 var nextVersionCommands = []engine.Command{
 	{Spec: &nextSetSpec, Run: nextSet},
 	{Spec: &nextStepSpec, Run: func(c *engine.Ctx) { c.Out.Int(1) }},

@@ -9,19 +9,19 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// MaxPrefetch is how many keys are prefetched at once.
+// MaxPrefetch is the maximum number of keys that are prefetched together.
 const MaxPrefetch = keyspace.MaxPrefetch
 
-// ColdKeys is how many keys a node must have for prefetching to be worth its cost. With
-// fewer keys, most of them are in the processor's caches anyway.
+// PrefetchMinKeys is the number of keys that a node must hold for prefetching to pay off. With fewer keys, most of them
+// are already in the CPU caches.
 const PrefetchMinKeys = 16 << 10
 
-// Prefetcher is keyspace.Prefetcher for keys on several shards of this node, of which the
-// caller owns none. It is reused, and not safe for concurrent use.
+// Prefetcher is like keyspace.Prefetcher, but for keys on several shards of this node, none of which the caller has
+// locked. It can be reused, and is not safe for concurrent use.
 type Prefetcher struct {
 	list   []lookup
-	shards []*Handle     // of the keys, each once
-	saga   engine.SagaID // whose tasks come next at these, 0: commands do
+	shards []*Handle     // distinct shards of the keys
+	saga   engine.SagaID // the saga whose tasks run next, or 0 for plain commands
 }
 
 type lookup struct {
@@ -29,7 +29,7 @@ type lookup struct {
 	key keyspace.Key
 }
 
-// Add adds a key, without a copy of its name. With MaxPrefetch keys it does nothing.
+// Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued.
 func (a *Prefetcher) Add(h *Handle, db int, in uint16, name []byte) {
 	if len(a.list) == MaxPrefetch {
 		return
@@ -41,8 +41,8 @@ func (a *Prefetcher) Add(h *Handle, db int, in uint16, name []byte) {
 	}
 }
 
-// Fetch begins to load what the lookups of the keys need, and forgets the keys. The
-// caller owns no shard. Fetch leaves out keys of shards that are busy.
+// Fetch starts loading the memory that lookups of the queued keys will read, and empties the queue. It skips keys on
+// busy shards. The caller must not hold any mailbox lock.
 func (a *Prefetcher) Fetch() {
 	if len(a.list) > 1 || len(a.shards) > 1 {
 		a.lockShards()
@@ -51,11 +51,11 @@ func (a *Prefetcher) Fetch() {
 			h.Mailbox.Unlock()
 		}
 	}
-	clear(a.list) // names are the caller's memory
+	clear(a.list) // the names point into the caller's memory
 	a.list, a.shards, a.saga = a.list[:0], a.shards[:0], 0
 }
 
-// acquire takes the ownership of the shards, and forgets those that are busy.
+// lockShards locks the shards' mailboxes and drops the shards that are busy, along with their keys.
 func (a *Prefetcher) lockShards() {
 	for _, h := range a.shards {
 		data.PrefetchLine(h.Mailbox)
@@ -67,7 +67,7 @@ func (a *Prefetcher) lockShards() {
 	}
 }
 
-// follow goes one pointer further at a time, for all keys and shards, so that the waits for memory overlap.
+// prefetchLookups follows one level of pointers at a time for all keys and shards, so that the cache misses overlap.
 func (a *Prefetcher) prefetchLookups() {
 	for _, h := range a.shards {
 		h.Engine.KS.PrefetchFields()
@@ -100,8 +100,8 @@ func (a *Prefetcher) prefetchTasks(depth int) {
 	}
 }
 
-// FetchWork is Add and Fetch for the first tasks of a saga that have this work, and for their keys. Work without steps
-// ends the saga. It returns for how many tasks.
+// FetchWork prefetches for the first few tasks of a saga and for their keys, and returns the number of tasks that it
+// covered. Work without steps stands for a task that ends the saga.
 func (a *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engine.Work) (n int) {
 	for n < min(len(work), MaxPrefetch) && (n == 0 || len(a.list)+len(work[n].Steps) <= MaxPrefetch) {
 		w := &work[n]

@@ -12,13 +12,13 @@ import (
 	"github.com/troupedb/troupe/shard/shadow"
 )
 
-// heir is a shard that goes on with the data of another one, whose process has ended.
+// recoveredShard is a shard that continues with the data of another shard whose process has died.
 type recoveredShard struct {
 	*enginetest.Harness
 	shadow *shadow.Shadow
 }
 
-// heirOf returns a shard with a copy of the data of m's source.
+// newRecoveredShard returns a shard with a copy of the source's data.
 func (m *mover) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
 	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(how string) { m.t.Error(how) })}
@@ -38,7 +38,7 @@ func (m *mover) newRecoveredShard() *recoveredShard {
 	return h
 }
 
-// prepare has a saga do something random at the source, and tells what must be kept of it.
+// prepare runs a random saga on the source and returns the state needed to restore it.
 func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.Prepared) {
 	m.t.Helper()
 	t := &engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {}}
@@ -51,15 +51,15 @@ func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.P
 	defer changes.Close()
 	changes.Drain()
 	if m.source.Engine.HandleTask(t); t.Result != engine.Ran {
-		m.t.Fatalf("saga %d has not run: %d", id, t.Result)
+		m.t.Fatalf("saga %d did not run: result %d", id, t.Result)
 	}
 	p = engine.Prepared{Saga: id, Attempt: 1, Operations: append([]byte(nil), changes.Drain()...)}
 	t.EachLock(func(key locks.Key) { p.Locks = append(p.Locks, key) })
 	return p
 }
 
-// TestRestoredBranch: a shard that was given a prepared saga back is, however that ends, what
-// it would be if its process had never ended. Time has passed meanwhile.
+// TestRestoredBranch verifies that a shard on which a prepared saga was restored ends up as if its process had never
+// died, whether the saga commits or aborts, and even though time passes in between.
 func TestRestoredBranch(t *testing.T) {
 	for seed := range uint64(10) {
 		m := newMover(t, seed)
@@ -82,7 +82,7 @@ func TestRestoredBranch(t *testing.T) {
 	}
 }
 
-// any is a random command on a key, or rarely on all.
+// anyCommand returns a random command on one key or, rarely, on all keys.
 func (m *mover) anyCommand() []string {
 	switch m.rand.Intn(60) {
 	case 0:
@@ -93,7 +93,7 @@ func (m *mover) anyCommand() []string {
 	return m.line()
 }
 
-// comesBack has a saga do something at the source, gives it back to h, and ends it at both.
+// checkRestore prepares a saga on the source, restores it on h, ends it on both, and compares them.
 func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 	m.t.Helper()
 	p := m.prepare(id, m.anyCommand)
@@ -116,6 +116,6 @@ func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 	}
 	h.shadow.Compare()
 	if d := m.source.Engine.KS.Differences(h.Engine.KS, math.MaxInt); d != "" {
-		m.t.Errorf("ended by %d: %s", how, d)
+		m.t.Errorf("after task kind %d: %s", how, d)
 	}
 }

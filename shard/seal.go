@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-var errBusy = errors.New("a script or a transaction does not end")
+var errBusy = errors.New("timed out waiting for a running script or transaction")
 
-// Seal holds back all commands of the shards, and returns when no saga can change them either. If that takes longer than most, or
-// ctx ends, it returns an error; the caller calls Unseal in any case.
+// Seal holds back all commands on the given shards and waits until no saga can change them either. It returns an error
+// if that takes longer than timeout or if ctx is canceled. The caller must call Unseal in either case.
 func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errBusy)
 	defer cancel()
@@ -35,7 +35,7 @@ func Seal(ctx context.Context, timeout time.Duration, shards []*Handle) error {
 	return nil
 }
 
-// Unseal lets the commands go on that Seal has held back.
+// Unseal resumes the commands that Seal held back.
 func Unseal(shards []*Handle) {
 	for _, h := range shards {
 		h.Send(Func(engine.SealForHandoff.Unseal))

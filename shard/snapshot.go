@@ -9,49 +9,52 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// ErrGone means that the shard is not on this node any more, or that its data was replaced.
+// ErrGone means that the shard is no longer on this node, or that its data has been replaced.
 var ErrGone = errors.New("the shard is on another node")
 
-// Copy tells how to copy a shard.
+// SnapshotOptions configures Handle.Snapshot.
 type SnapshotOptions struct {
-	// Write takes operations for a keyspace.Import. They are valid during the call.
+	// Write receives operations for a keyspace.Import. They are valid only during the call.
 	Write func(ops []byte) error
-	// Exact is called once, on the shard, when all that Write has got, and rest after it, make an exact copy: with no
-	// change of a saga that has not committed. It must be quick, and not use the node's log.
+	// OnConsistent is called once, on the shard, when the operations passed to Write followed by rest form a consistent
+	// snapshot, that is, one without uncommitted saga changes. It must return quickly and must not use the node's log.
 	OnConsistent func(e *engine.Engine, rest []byte, at SnapshotPoint)
-	// Load, if not nil, returns how many commands the node has run. While it grows the copy makes pauses.
+	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
+	// chunks while that number rises.
 	CommandCount func() uint64
-	// Rest, if not 0, stands for copyRest.
+	// PauseFactor, if not 0, overrides defaultPauseFactor.
 	PauseFactor int
-	// Chunk, if not 0, stands for copyChunk and busyChunk, and Sleep, if not nil, for time.Sleep, in the simulator.
+	// ChunkSize, if not 0, overrides idleChunkSize and busyChunkSize. Sleep, if not nil, replaces time.Sleep. The
+	// simulator sets both.
 	ChunkSize int
 	Sleep     func(time.Duration)
 }
 
-// Point is where in the node's log a copy is exact. The log's readers have got the records up to there, and no others.
+// SnapshotPoint is the position in the node's log at which a snapshot is consistent. The log's readers have received
+// exactly the records up to that position.
 type SnapshotPoint struct {
 	Position uint64
-	// Needed is the position of the first record that the copy needs besides those after Position: it is of a saga that
-	// was prepared, and had no outcome.
+	// LogNeededFrom is the position from which the log must be kept for the snapshot. It is before Position if a saga
+	// was prepared but still undecided.
 	LogNeededFrom uint64
 }
 
 const (
-	// copyChunk is about how many bytes are copied at a time, and busyChunk how many while clients are served. Of small keys that
-	// are not in the processor's cache that takes about 150 µs.
+	// idleChunkSize is the approximate number of bytes copied at a time, and busyChunkSize replaces it while clients
+	// are being served. Copying that many bytes of small keys that are not in the CPU cache takes about 150 µs.
 	idleChunkSize = 64 << 10
 	busyChunkSize = 16 << 10
-	// copyRest is how long the pause is after a chunk while clients are served, as a multiple of the time that the
-	// chunk has taken.
+	// defaultPauseFactor is the pause after a chunk while clients are being served, as a multiple of the time that the
+	// chunk took.
 	defaultPauseFactor = 3
-	// finishBelow is up to how many bytes of changes are copied together with the end of the walk.
+	// finishBelowBytes is the amount of pending changes below which they are copied in one go to finish the scan.
 	finishBelowBytes = 256 << 10
-	// heldPause is after what time a copy goes on that has to wait for sagas.
+	// lockedRetryDelay is how long a snapshot sleeps when sagas keep it from making progress.
 	lockedRetryDelay = time.Millisecond
 )
 
-// Copy copies the shard while it serves, and returns when the copy is exact. It returns an error of ctx or Write, or
-// ErrGone.
+// Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
+// error is ErrGone or comes from ctx or c.Write.
 func (h *Handle) Snapshot(ctx context.Context, c SnapshotOptions) error {
 	p := snapshotRun{SnapshotOptions: c, h: h}
 	if p.Sleep == nil {
@@ -78,17 +81,17 @@ func (h *Handle) Snapshot(ctx context.Context, c SnapshotOptions) error {
 	return nil
 }
 
-// copying is a copy under way.
+// snapshotRun is the state of a snapshot in progress.
 type snapshotRun struct {
 	SnapshotOptions
 	h         *Handle
 	scan      *engine.SnapshotScan
-	lastCount uint64 // Load
-	busy      bool   // it has grown during the last chunk
+	lastCount uint64 // last result of CommandCount
+	busy      bool   // CommandCount rose during the last chunk
 	done      bool
 }
 
-// next copies the next chunk, or what is left.
+// next copies the next chunk, or finishes the snapshot if little remains.
 func (p *snapshotRun) next() error {
 	began, ops, more, gone, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
 	if p.busy {
@@ -125,7 +128,8 @@ func (p *snapshotRun) next() error {
 	return nil
 }
 
-// exact ends the copy, unless a saga has committed on another shard meanwhile, and not on this one.
+// tryFinish completes the snapshot and reports whether it did. It fails if a saga has meanwhile committed on another
+// shard but not yet on this one.
 func (p *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	if e.Changelog() == nil {
 		p.OnConsistent(e, finalOps, SnapshotPoint{})
@@ -141,8 +145,8 @@ func (p *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	return done
 }
 
-// Call runs f on the shard and returns when it has ended: at once if the shard is idle, else by a message. It is for
-// goroutines that may wait, not for event loops.
+// Call runs f on the shard and waits for it to return. f runs on the calling goroutine if the shard is idle, and is
+// sent as a message otherwise. Call blocks, so event loops must not use it.
 func (h *Handle) Call(f func(*engine.Engine)) {
 	ended := make(chan struct{})
 	run := Func(func(e *engine.Engine) {

@@ -16,7 +16,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// TestCopy: a shard is copied while it is written, and the copy with the log's records after it is the shard.
+// TestSnapshotDuringWrites verifies that a snapshot taken during writes, plus the log records after it, equals the
+// shard.
 func TestSnapshotDuringWrites(t *testing.T) {
 	log := changelog.New()
 	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = log.Shard(0) })

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestKeysLiveAsLongAtAnotherClock: a key ends when its time has come, not when the clock
-// of the machine says so that its shard has moved to.
+// TestTTLSurvivesClockSkew verifies that a key keeps its time to live when its shard moves to a node with a different
+// clock.
 func TestTTLSurvivesClockSkew(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	for _, skew := range []int64{0, 24 * hour, -24 * hour} {
@@ -24,7 +24,7 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 				m.target.Now += second
 				m.target.Engine.Tick(m.target.Now)
 				left -= second
-				switch { // it approaches the clock by a hundredth
+				switch { // the shard's time converges to the clock at 1%
 				case skew > 0:
 					left -= second / 100
 				case skew < 0:
@@ -36,7 +36,7 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 	}
 }
 
-// TestClockSetBack: time goes on.
+// TestClockSetBack verifies that a shard's time keeps advancing after the node's clock is set back.
 func TestClockSetBack(t *testing.T) {
 	m := newMover(t, 1)
 	h := m.source
@@ -52,7 +52,8 @@ func TestClockSetBack(t *testing.T) {
 	h.Expect("GET k", "$-1")
 }
 
-// TestClockSetBackAndForth: no key ends early by a command that has waited since before the clock was set back, nor when that is put right.
+// TestClockSetBackAndForth verifies that no key expires early, either through a command that was stamped before the
+// clock was set back or when the clock is corrected.
 func TestClockSetBackAndForth(t *testing.T) {
 	h := newMover(t, 1).source
 	right := h.Now

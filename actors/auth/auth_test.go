@@ -38,14 +38,14 @@ func socketPair(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
-// acceptAsync returns the channel that gets the result of Accept.
+// acceptAsync calls Accept in the background and returns a channel that receives its result.
 func acceptAsync(t *testing.T, s *Server, conn net.Conn) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- s.Accept(t.Context(), conn) }()
 	return result
 }
 
-// recorder keeps what is written to a connection.
+// recorder records everything that is written to a connection.
 type recorder struct {
 	net.Conn
 	written []byte
@@ -63,7 +63,7 @@ func TestHandshake(t *testing.T) {
 		want   error
 	}{
 		"same secret":               {newServer(ours, Peer, "b"), nil},
-		"another secret":            {newServer(theirs, Peer, "b"), ErrMismatch},
+		"different secret":          {newServer(theirs, Peer, "b"), ErrMismatch},
 		"no secret":                 {newServer(Secret{}, Peer, "b"), ErrMismatch},
 		"relayed to another port":   {newServer(ours, Control, "b"), ErrMismatch},
 		"relayed to the wrong node": {newServer(ours, Peer, "c"), ErrWrongRecipient},
@@ -88,7 +88,7 @@ func TestReplayIsRefused(t *testing.T) {
 	}
 	for _, wire := range [][]byte{client.written, server.written} {
 		if bytes.Contains(wire, []byte(secret.value)) || bytes.Contains(wire, secret.Key(Peer)) {
-			t.Error("the secret has crossed the wire")
+			t.Error("the secret was sent over the connection")
 		}
 	}
 	near, far = socketPair(t)
@@ -103,7 +103,8 @@ func TestReplayIsRefused(t *testing.T) {
 	}
 }
 
-// A server without the secret sends the client's own nonce and proof back.
+// TestReflectionIsRefused verifies that a server without the secret cannot pass by echoing the client's own nonce and
+// proof.
 func TestReflectionIsRefused(t *testing.T) {
 	client, server := socketPair(t)
 	go func() {
@@ -146,7 +147,7 @@ func TestIdleConnectionsDoNotLockNodesOut(t *testing.T) {
 		go func() { results <- s.Accept(ctx, idle) }()
 	}
 	if err := <-results; !errors.Is(err, errEvicted) {
-		t.Errorf("the first connection to end: %v", err)
+		t.Errorf("first finished handshake: got %v, want errEvicted", err)
 	}
 	client, server := socketPair(t)
 	accepted := acceptAsync(t, s, server)
@@ -175,10 +176,10 @@ func TestNodesThatStartTogetherAgree(t *testing.T) {
 	}
 	files, _ := os.ReadDir(filepath.Join(home, ".troupe"))
 	if info, err := os.Stat(secrets[0].file); err != nil || info.Mode() != 0o600 || len(files) != 1 {
-		t.Errorf("got the files %v, %v; want one with mode 0600", files, err)
+		t.Errorf("got files %v, %v; want one file with mode 0600", files, err)
 	}
 	if text := fmt.Sprintf("%v %+v %v", secrets[0], secrets[0], secrets[0].Mismatch()); strings.Contains(text, secrets[0].value) {
-		t.Errorf("printing shows the secret: %s", text)
+		t.Errorf("formatted output reveals the secret: %s", text)
 	}
 }
 
@@ -197,7 +198,7 @@ func TestDefaultWithoutHome(t *testing.T) {
 			t.Errorf("home %q: %v, %v", home, first, err)
 		}
 		if later, err := Default(t.TempDir(), dir); err != nil || later != first {
-			t.Errorf("the secret has changed when the user got a home directory: %v, %v", later, err)
+			t.Errorf("the secret changed after the user got a home directory: %v, %v", later, err)
 		}
 	}
 }

@@ -30,7 +30,7 @@ const (
 
 var (
 	// ErrProtocol reports that the other side does not speak the handshake.
-	ErrProtocol = errors.New("the other side is not a Troupe node, or only one side uses TLS")
+	ErrProtocol = errors.New("the remote end is not a Troupe node, or only one side uses TLS")
 	// ErrWrongRecipient reports that the client has the secret, but meant to reach another node or process.
 	ErrWrongRecipient = errors.New("the connection was meant for another node")
 )
@@ -63,7 +63,7 @@ func (s Secret) Connect(ctx context.Context, conn net.Conn, purpose Purpose, rec
 	})
 }
 
-// accept runs the server's side of the handshake. The server proves the secret only to a client that has proved it.
+// accept runs the server's side of the handshake. The server proves that it knows the secret only after the client has.
 func (s Secret) accept(ctx context.Context, conn net.Conn, purpose Purpose, isRecipient func(string) bool) error {
 	return s.handshake(ctx, conn, purpose, func(h *handshake) error {
 		if err := h.readNonce(h.clientNonce[:]); err != nil {
@@ -110,7 +110,7 @@ type handshake struct {
 	tlsBinding               [32]byte // zero without TLS
 }
 
-// handshake calls exchange, and closes conn if that fails or ctx ends first.
+// handshake calls exchange, and closes conn if exchange fails or ctx is done first.
 func (s Secret) handshake(ctx context.Context, conn net.Conn, purpose Purpose, exchange func(*handshake) error) error {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	h := &handshake{conn: conn, key: s.Key(purpose)}

@@ -35,8 +35,8 @@ const (
 	ConsoleTokens    Purpose = "console tokens"
 )
 
-// Secret is a cluster secret. The zero value is a random secret that is private to this process, so a node that was
-// given none accepts only nodes in the same process.
+// Secret is a cluster secret. The zero value is a random secret that is private to this process, so a node without a
+// configured secret accepts only nodes in the same process.
 type Secret struct {
 	value string
 	file  string // absolute path, or "" if the value was given directly
@@ -51,8 +51,7 @@ func Generate() string { return rand.Text() + rand.Text() }
 func Parse(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	if len(text) < minSecretLength || len(text) > maxSecretLength {
-		return Secret{}, fmt.Errorf("a cluster secret must have %d to %d characters; "+
-			"`openssl rand -base64 32` generates one", minSecretLength, maxSecretLength)
+		return Secret{}, fmt.Errorf("the cluster secret must be %d to %d characters long; generate one with `openssl rand -base64 32`", minSecretLength, maxSecretLength)
 	}
 	return Secret{value: text}, nil
 }
@@ -70,7 +69,7 @@ func (s Secret) Key(purpose Purpose) []byte {
 	return key
 }
 
-// String says where the secret came from. It never includes the secret, so a Secret is safe to log.
+// String describes where the secret came from. It never includes the secret, so a Secret is safe to log.
 func (s Secret) String() string {
 	if s.file == "" {
 		return "--cluster-secret"
@@ -81,11 +80,10 @@ func (s Secret) String() string {
 // ErrMismatch reports that the other side of a connection does not have the same secret.
 var ErrMismatch = errors.New("the cluster secrets differ")
 
-// Mismatch returns ErrMismatch together with the way to resolve it.
+// Mismatch returns ErrMismatch wrapped with instructions for resolving it.
 func (s Secret) Mismatch() error {
 	if s.file == "" {
-		return fmt.Errorf("%w: to form one cluster, give all nodes the same --cluster-secret, or copy the secret "+
-			"file of a member (by default ~/.troupe/%s) and give --cluster-secret-file", ErrMismatch, FileName)
+		return fmt.Errorf("%w: to form one cluster, start all nodes with the same --cluster-secret, or copy a member's secret file (by default ~/.troupe/%s) and pass it with --cluster-secret-file", ErrMismatch, FileName)
 	}
 	return fmt.Errorf("%w: this node uses %s; to form one cluster, copy that file from a member to the joining node",
 		ErrMismatch, s.file)
@@ -150,15 +148,14 @@ func Default(home, dataDir string) (Secret, error) {
 			return readOwnFile(inDataDir)
 		}
 	}
-	return Secret{}, fmt.Errorf("cannot create a cluster secret (%w): give --cluster-secret-file, "+
-		"a writable --dir to keep it in, or --isolated", err)
+	return Secret{}, fmt.Errorf("cannot create a cluster secret (%w): specify --cluster-secret-file, a writable --dir to store it in, or --isolated", err)
 }
 
-// readOwnFile is ReadFile for a path that the operator did not name. Another user could have planted that file.
+// readOwnFile is like ReadFile, but also checks the file's owner. It is used for paths that the operator did not
+// specify, where another user could have planted the file.
 func readOwnFile(path string) (Secret, error) {
 	if info, err := os.Stat(path); err == nil && ownerOf(info) != os.Geteuid() && ownerOf(info) != 0 {
-		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: "+
-			"change its owner, or name it with --cluster-secret-file", path)
+		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: change its owner, or specify it with --cluster-secret-file", path)
 	}
 	return ReadFile(path)
 }

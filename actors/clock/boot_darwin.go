@@ -2,7 +2,7 @@ package clock
 
 import "syscall"
 
-// Boot names this start of the machine, "": the system does not tell.
+// BootID returns an identifier for the current boot of the machine, or "" if the system does not provide one.
 func BootID() string {
 	name, _ := syscall.Sysctl("kern.bootsessionuuid")
 	return name

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Boot names this start of the machine, "": the system does not tell. All containers of a
-// machine have the same one.
+// BootID returns an identifier for the current boot of the machine, or "" if the system does not provide one. All
+// containers on a machine share the same ID.
 func BootID() string {
-	if name := os.Getenv("TROUPE_TEST_BOOT"); name != "" { // for tests of a loss of power
+	if name := os.Getenv("TROUPE_TEST_BOOT"); name != "" { // lets tests simulate a power failure
 		return name
 	}
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")

@@ -2,5 +2,5 @@
 
 package clock
 
-// Boot names this start of the machine, "": the system does not tell.
+// BootID returns "", because this system does not provide a boot identifier.
 func Boot() string { return "" }

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// jump is how far the wall clock must have moved against the monotonic one before a
-// suspended machine is thought of. A clock that is being corrected takes at least 20 s
-// for it, as Linux corrects by 0.5 ms a second at most.
+// jumpThreshold is how far the wall clock must move relative to the monotonic clock before the Clock checks whether the
+// machine was suspended. Gradual clock correction takes at least 20 s to reach it, because Linux slews by at most 0.5
+// ms per second.
 const jumpThreshold = 10 * time.Millisecond
 
-// Clock counts from its making on.
+// Clock measures the time since its creation, including time during which the machine was suspended.
 type Clock struct {
 	start        time.Time
-	suspendedFor atomic.Int64 // how long the machine was suspended since, ns
-	wallOffset   atomic.Int64 // how far the wall clock had moved against the monotonic one when that was looked at last, ns
-	mu           sync.Mutex   // guards what follows
-	// suspended returns how long the machine has been suspended since it was started. ok
-	// is false where the system does not tell.
+	suspendedFor atomic.Int64 // total time suspended since start, in ns
+	wallOffset   atomic.Int64 // wall clock minus monotonic clock at the last check, in ns
+	mu           sync.Mutex   // guards the fields below
+	// suspended returns the total time that the machine has been suspended since boot. ok is false if the system does
+	// not report it.
 	suspended        func() (d time.Duration, ok bool)
-	suspendedAtStart time.Duration // what it returned at the beginning
+	suspendedAtStart time.Duration // the result of suspended at start
 }
 
 func newClock(start time.Time, suspended func() (time.Duration, bool)) *Clock {
@@ -31,17 +31,16 @@ func newClock(start time.Time, suspended func() (time.Duration, bool)) *Clock {
 
 var processClock = newClock(time.Now(), suspended)
 
-// Now returns how long ago the process was started.
+// Now returns the time elapsed since the process started.
 func Now() time.Duration { return At(time.Now()) }
 
-// At returns how long after the start of the process now was, which comes from time.Now.
+// At returns the time elapsed between the start of the process and now, which must come from time.Now.
 func At(now time.Time) time.Duration {
 	return processClock.at(now, now.Round(0).Sub(processClock.start.Round(0)))
 }
 
-// at returns the time of now, given how far the wall clock has come since the beginning.
-// A machine that wakes up has its wall clock set forward: only then is the system asked,
-// which takes a system call.
+// at converts now to the time elapsed on c, given the elapsed wall-clock time. Querying the suspended time costs a
+// system call, so at does it only when the wall clock jumps, as it does when a machine resumes.
 func (c *Clock) at(now time.Time, wall time.Duration) time.Duration {
 	awake := now.Sub(c.start)
 	if moved := int64(wall-awake) - c.wallOffset.Load(); moved > int64(jumpThreshold) || moved < -int64(jumpThreshold) {
@@ -50,8 +49,8 @@ func (c *Clock) at(now time.Time, wall time.Duration) time.Duration {
 	return awake + time.Duration(c.suspendedFor.Load())
 }
 
-// look finds out why the wall clock has moved: it was set, or the machine slept. Where the
-// system does not tell, it slept: a lease that ends too early does no harm.
+// adjust determines whether the wall clock jumped because it was set or because the machine was suspended. If the
+// system cannot tell, adjust assumes a suspension, because it is safe for a lease to expire early.
 func (c *Clock) adjust(offset time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// machine has the clocks of a machine that can sleep and whose time can be set.
+// machine simulates the clocks of a machine that can be suspended and whose time can be set.
 type machine struct {
 	start               time.Time
 	awake, asleep, skew time.Duration
@@ -23,23 +23,23 @@ func TestSuspendedTimeCounts(t *testing.T) {
 		check := func(what string, want time.Duration) {
 			t.Helper()
 			if got := m.read(c); got != want {
-				t.Errorf("the system tells %v, %s: %v, want %v", reports, what, got, want)
+				t.Errorf("system reports suspension = %v, %s: got %v, want %v", reports, what, got, want)
 			}
 		}
 		m.awake = time.Second
 		check("awake", time.Second)
 		m.asleep = 5 * time.Second
-		check("after it slept", 6*time.Second)
+		check("after a suspension", 6*time.Second)
 		m.awake += time.Second
 		check("awake again", 7*time.Second)
 		m.skew = -time.Hour
-		check("set back", 7*time.Second)
+		check("clock set back", 7*time.Second)
 		if m.skew = 0; reports {
-			check("set forward", 7*time.Second)
+			check("clock set forward", 7*time.Second)
 			m.asleep += time.Minute
-			check("after it slept again", 67*time.Second)
+			check("after a second suspension", 67*time.Second)
 		} else if m.read(c) < 7*time.Second {
-			t.Error("the time went back")
+			t.Error("time went backwards")
 		}
 	}
 }

@@ -1,4 +1,3 @@
-// Package clock measures how long ago something was, for leases: the time while the
-// machine was suspended counts, which Go's monotonic clock leaves out. What no clock of a
-// virtual machine sees is that the machine itself was stopped.
+// Package clock measures elapsed time for leases. Unlike Go's monotonic clock, it includes time during which the
+// machine was suspended. It cannot detect that a virtual machine was paused together with all of its clocks.
 package clock

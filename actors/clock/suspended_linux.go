@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// suspended compares the clock that stops while the machine is suspended with the one that
+// suspended returns the difference between CLOCK_BOOTTIME, which runs during suspension, and CLOCK_MONOTONIC, which
 // does not.
 func suspended() (time.Duration, bool) {
 	var awake, all unix.Timespec

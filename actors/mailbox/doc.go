@@ -1,9 +1,8 @@
-// Package mailbox is a Proto.Actor mailbox whose actor can also be run by a caller,
-// on the caller's own goroutine. The mailbox has an owner, who alone runs the actor.
-// To become the owner takes one compare-and-swap, so a command for an idle shard
-// needs no queue, no switch of goroutines and no future. Posted messages wait in a
-// queue; an owner who releases the mailbox makes sure that they are run.
+// Package mailbox implements a Proto.Actor mailbox that also lets a caller run the actor on the caller's own goroutine.
 //
-// Panics escalate to the supervisor. Suspend, resume and stop work as with
-// Proto.Actor's own mailbox.
+// Only the holder of the mailbox lock may run the actor. Taking the lock costs one compare-and-swap, so a command for
+// an idle shard needs no queue, goroutine switch or future. Posted messages wait in a queue, and Unlock ensures that
+// they are processed.
+//
+// Panics escalate to the supervisor. Suspend, resume and stop work as they do with Proto.Actor's own mailbox.
 package mailbox

@@ -8,28 +8,28 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// States of a mailbox.
+// States of the mailbox lock.
 const (
 	unlocked int32 = iota
 	locked
 )
 
-// throughput is how many messages a drain runs before it lets other goroutines run.
+// throughput is the number of messages that drain processes before it yields to other goroutines.
 const throughput = 64
 
-// maxHelped is how many posted messages an owner runs before it releases the mailbox.
+// maxRunOnUnlock is the maximum number of queued messages that Unlock processes before it releases the lock.
 const maxRunOnUnlock = 8
 
-// maxSpins is how often TryAcquireSpin tries: for about a microsecond. Most commands
-// end within that, and posting a message costs several. With one processor there is
-// one try, as the owner cannot go on while another goroutine spins.
+// maxSpins is the number of attempts that TryLockSpin makes, which takes about a microsecond. Most commands finish
+// within that time, whereas posting a message costs several microseconds. With a single CPU there is only one attempt,
+// because the lock holder cannot make progress while another goroutine spins.
 const maxSpins = 400
 
-// Mailbox is the mailbox of one actor.
+// Mailbox is an actor's message queue, combined with the lock that grants the right to run the actor.
 type Mailbox struct {
 	state     atomic.Int32
 	suspended atomic.Bool
-	pending   atomic.Int32 // messages queued, of both kinds
+	pending   atomic.Int32 // number of queued user and system messages
 
 	mu     sync.Mutex
 	user   []any
@@ -89,14 +89,14 @@ func (m *Mailbox) PostSystemMessage(message any) {
 	m.schedule()
 }
 
-// TryAcquire makes the caller the owner if the actor is idle and its queue is empty,
-// so that a caller never overtakes a message that was posted before.
+// TryLock takes the mailbox lock if the actor is idle and its queue is empty, and reports whether it succeeded.
+// Requiring an empty queue ensures that the caller never overtakes a message that was posted earlier.
 func (m *Mailbox) TryLock() bool {
 	return m.state.Load() == unlocked && m.pending.Load() == 0 && !m.suspended.Load() &&
 		m.state.CompareAndSwap(unlocked, locked)
 }
 
-// TryAcquireSpin is TryAcquire, tried for about a microsecond.
+// TryLockSpin is like TryLock, but retries for about a microsecond.
 func (m *Mailbox) TryLockSpin() bool {
 	for range m.spins {
 		if m.TryLock() {
@@ -109,9 +109,9 @@ func (m *Mailbox) TryLockSpin() bool {
 	return false
 }
 
-// Release ends the caller's ownership. Before that it runs messages that were posted
-// meanwhile, so that a moment's contention costs no switch of goroutines. These are
-// maxHelped at most, so that the next owner need not wait long; a drain runs the rest.
+// Unlock releases the mailbox lock. It first processes messages that were posted while the lock was held, so that brief
+// contention costs no goroutine switch. It processes at most maxRunOnUnlock of them, to limit how long the next caller
+// waits, and schedules drain for the rest.
 func (m *Mailbox) Unlock() {
 	for range maxRunOnUnlock {
 		if m.pending.Load() == 0 {
@@ -129,8 +129,8 @@ func (m *Mailbox) Unlock() {
 	}
 }
 
-// nextUser takes the next user message. It takes none while the actor is suspended or
-// a system message waits, which only a drain runs.
+// nextUser dequeues the next user message. It returns none while the actor is suspended or a system message is waiting,
+// because only drain processes system messages.
 func (m *Mailbox) nextUser() (message any, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,8 +142,8 @@ func (m *Mailbox) nextUser() (message any, ok bool) {
 	return message, true
 }
 
-// Invoke runs the actor with message on the caller's goroutine. The caller is the owner.
-// A panic escalates to the supervisor; ok tells that there was none.
+// Invoke runs the actor with message on the caller's goroutine. The caller must hold the mailbox lock. If the actor
+// panics, Invoke escalates to the supervisor and returns false.
 func (m *Mailbox) Invoke(message any) (ok bool) {
 	defer func() {
 		if !ok {
@@ -154,17 +154,17 @@ func (m *Mailbox) Invoke(message any) (ok bool) {
 	return true
 }
 
-// Escalate tells the supervisor of a panic that a message has caused.
+// Escalate suspends the mailbox and reports to the supervisor that message caused a panic.
 func (m *Mailbox) Escalate(reason, message any) {
 	m.panics.Add(1)
 	m.suspended.Store(true)
 	m.invoker.EscalateFailure(reason, message)
 }
 
-// Recovered returns how many panics the actor's messages have caused.
+// Panics returns the number of panics that the actor's messages have caused.
 func (m *Mailbox) Panics() uint64 { return m.panics.Load() }
 
-// runnable tells whether a drain would find something to do.
+// runnable reports whether drain would find a message to process.
 func (m *Mailbox) runnable() bool {
 	if m.pending.Load() == 0 {
 		return false
@@ -183,7 +183,7 @@ func (m *Mailbox) schedule() {
 	}
 }
 
-// drain runs queued messages as the owner, and then releases the mailbox.
+// drain processes queued messages and then releases the mailbox lock, which must be held on entry.
 func (m *Mailbox) drain() {
 	for n := 0; ; n++ {
 		message, system, ok := m.next()
@@ -200,11 +200,11 @@ func (m *Mailbox) drain() {
 		}
 	}
 	m.state.Store(unlocked)
-	m.schedule() // for messages posted since the queue was seen empty
+	m.schedule() // A message may have been posted since the queue was found empty.
 }
 
-// next takes the next message: system messages first, user messages only while
-// the actor is not suspended.
+// next dequeues the next message. System messages come first, and user messages are held back while the actor is
+// suspended.
 func (m *Mailbox) next() (message any, system, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/actors/mailbox"
 )
 
-// counting is an actor that must never run twice at once.
+// counting is an actor that counts messages and panics if it runs concurrently with itself.
 type counting struct {
 	inside  atomic.Int32
-	total   int // written by the owner only
+	total   int // written only by the lock holder
 	order   []int
 	started atomic.Int32
 }
@@ -30,7 +30,7 @@ func (c *counting) Receive(ctx actor.Context) {
 		c.started.Add(1)
 	case add:
 		if c.inside.Add(1) != 1 {
-			panic("two at once")
+			panic("actor is running concurrently")
 		}
 		c.total++
 		if m > 0 {
@@ -38,7 +38,7 @@ func (c *counting) Receive(ctx actor.Context) {
 		}
 		c.inside.Add(-1)
 	case fail:
-		panic("as asked")
+		panic("injected panic")
 	}
 }
 
@@ -59,12 +59,12 @@ func eventually(t testing.TB, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("it did not come about in 20 s")
+			t.Fatal("condition not met within 20 s")
 		}
 	}
 }
 
-// acquire waits until the test owns the mailbox.
+// acquire waits until the test holds the mailbox lock.
 func acquire(t testing.TB, l *mailbox.Mailbox) {
 	t.Helper()
 	eventually(t, l.TryLock)
@@ -75,22 +75,22 @@ func TestLockIsExclusive(t *testing.T) {
 	system, pid, l := spawn(t, c)
 	acquire(t, l)
 	if l.TryLock() {
-		t.Fatal("the mailbox has two owners")
+		t.Fatal("TryLock succeeded on a locked mailbox")
 	}
 	for i := 1; i <= 3; i++ {
 		system.Root.Send(pid, add(i))
 	}
 	if got := l.UserMessageCount(); got != 3 {
-		t.Fatalf("%d messages wait while the mailbox is owned, want 3", got)
+		t.Fatalf("%d messages queued while the mailbox is locked, want 3", got)
 	}
 	if c.total != 0 {
-		t.Fatal("a message ran while the mailbox was owned")
+		t.Fatal("a message ran while the mailbox was locked")
 	}
-	l.Unlock() // runs them
+	l.Unlock() // processes the queued messages
 	acquire(t, l)
 	defer l.Unlock()
 	if len(c.order) != 3 || c.order[0] != 1 || c.order[2] != 3 {
-		t.Fatalf("messages ran as %v", c.order)
+		t.Fatalf("messages ran in order %v", c.order)
 	}
 }
 
@@ -102,9 +102,9 @@ func TestTryLockDoesNotOvertakeQueue(t *testing.T) {
 		system.Root.Send(pid, add(0))
 		before := c.total
 		l.Unlock()
-		acquire(t, l) // only once the message has run
+		acquire(t, l) // succeeds only after the message has run
 		if c.total != before+1 {
-			t.Fatal("the mailbox was acquired while a message waited")
+			t.Fatal("the lock was taken while a message was queued")
 		}
 		l.Unlock()
 	}
@@ -121,8 +121,8 @@ func TestConcurrentLockAndPost(t *testing.T) {
 	}
 	for w := range workers {
 		wg.Go(func() {
-			// Whoever keeps posting may keep the queue from ever being seen empty, so
-			// the first turn is waited for: every worker is the owner once at least.
+			// Constant posting may keep the queue from ever being empty, so wait for the lock at first. That way every
+			// worker holds it at least once.
 			for !l.TryLock() {
 				runtime.Gosched()
 			}
@@ -153,7 +153,7 @@ func TestPanicRestartsActor(t *testing.T) {
 		t.Fatal("a panic was reported as success")
 	}
 	l.Unlock()
-	// The supervisor restarts it; the producer gives the same state again.
+	// The supervisor restarts the actor, and the producer returns the same state.
 	eventually(t, func() bool { return c.started.Load() == 2 })
 	system.Root.Send(pid, add(7))
 	eventually(t, func() bool { return l.UserMessageCount() == 0 && l.TryLock() })
@@ -188,13 +188,12 @@ func TestInvokeDoesNotAllocate(t *testing.T) {
 		l.Invoke(message)
 		l.Unlock()
 	}); n != 0 {
-		t.Errorf("%v allocations a command", n)
+		t.Errorf("%v allocations per command, want 0", n)
 	}
 }
 
-// BenchmarkContended is a command on one of 16 shards, from as many goroutines
-// as there are processors: run it with -cpu 1,2. It reports the share of commands
-// that had to be posted.
+// BenchmarkContended runs commands on 16 shards from one goroutine per CPU, and reports the percentage that had to be
+// posted. Run it with -cpu 1,2.
 func BenchmarkContended(b *testing.B) {
 	const shards = 16
 	boxes, pids := make([]*mailbox.Mailbox, shards), make([]*actor.PID, shards)

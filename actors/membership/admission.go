@@ -9,32 +9,32 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Refusal says why two nodes do not belong together.
+// Refusal is an error that explains why two nodes cannot be in the same cluster.
 type Refusal struct{ reason string }
 
 func (r *Refusal) Error() string { return r.reason }
 
-// admission decides who may be in one list with this node. serf asks it of every
-// node in every exchange of a join, on both sides, and of every message that
-// presents a node, so two clusters cannot grow together through a third node.
+// admission decides which nodes may appear in this node's member list. serf consults it for every node exchanged during
+// a join, on both sides, and for every message that announces a node, so two clusters cannot merge through a third
+// node.
 type admission struct {
 	conf *Config
 	log  *logAdapter
 
 	mu sync.Mutex
-	// own is the cluster's identity, "": this node has none yet. Then heard is that
-	// of the first member that has one: a node without a cluster cannot join two.
+	// ownClusterID is the ID of this node's cluster, or "" if it has none yet. Until it has one, learnedClusterID holds
+	// the first ID seen on another member, which keeps the node from joining two clusters.
 	ownClusterID, learnedClusterID string
-	// refused counts nodes that were not let in.
+	// refused counts rejected nodes.
 	refused atomic.Uint64
-	// last is the newest refusal; memberlist hands back only its text.
+	// lastRefusal is the most recent refusal. It is saved because memberlist returns only the error's text.
 	lastRefusal atomic.Pointer[Refusal]
-	// namesake is set when somebody else, or this node's past, has its name at
-	// another address.
+	// nameConflict is set when another node, or a previous incarnation of this one, uses this node's name at a
+	// different address.
 	nameConflict atomic.Bool
-	// rival is that other node, as it was heard of last, nil: there is none.
+	// conflicting is the last known state of that node, or nil if there is none.
 	conflicting atomic.Pointer[Member]
-	self        atomic.Pointer[Member] // this node as others see it
+	self        atomic.Pointer[Member] // this node as other nodes see it
 }
 
 // NotifyMerge implements serf.MergeDelegate.
@@ -44,7 +44,7 @@ func (a *admission) NotifyMerge(nodes []*serf.Member) error {
 	if errors.As(err, &refusal) {
 		a.lastRefusal.Store(refusal)
 		a.refused.Add(1)
-		a.log.warn("a node was refused", refusal.reason)
+		a.log.warn("node refused", refusal.reason)
 	}
 	return err
 }
@@ -63,8 +63,8 @@ func (a *admission) admit(nodes []*serf.Member) error {
 				a.nameConflict.Store(true)
 				a.conflicting.Store(&m)
 				if m.ID != a.conf.ID {
-					a.log.warn("another node has this node's name, or had it: a name is one node's",
-						fmt.Sprintf("%s is node %s at %s", m.Name, m.ID, m.GossipAddr()))
+					a.log.warn("node name conflict: names must be unique within a cluster",
+						fmt.Sprintf("name %s is or was used by node %s at %s", m.Name, m.ID, m.GossipAddr()))
 				}
 			}
 			continue
@@ -77,14 +77,14 @@ func (a *admission) admit(nodes []*serf.Member) error {
 		}
 	}
 	if len(nodes) == 1 {
-		// It is alive, as all are that serf asks about one by one. In longer lists there
-		// may be some of a cluster that has gone.
+		// serf presents a node on its own only if the node is alive. A longer list may include members of a cluster
+		// that no longer exists.
 		a.learnedClusterID = learned
 	}
 	return nil
 }
 
-// check says whether m belongs with this node, which has heard of a cluster.
+// check returns a Refusal if m cannot be in the same cluster as this node. learned is the cluster ID seen so far.
 func (a *admission) check(m *Member, learned string) error {
 	expected := a.ownClusterID
 	if expected == "" {
@@ -92,11 +92,11 @@ func (a *admission) check(m *Member, learned string) error {
 	}
 	switch {
 	case m.Isolated:
-		return &Refusal{fmt.Sprintf("the node %s at %s was started to be alone (--isolated)", m.Name, m.GossipAddr())}
+		return &Refusal{fmt.Sprintf("node %s at %s was started with --isolated", m.Name, m.GossipAddr())}
 	case a.conf.Isolated:
-		return &Refusal{fmt.Sprintf("this node was started to be alone (--isolated), and does not join %s at %s", m.Name, m.GossipAddr())}
+		return &Refusal{fmt.Sprintf("this node was started with --isolated and cannot join %s at %s", m.Name, m.GossipAddr())}
 	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
-		return &Refusal{fmt.Sprintf("that node (%s at %s) belongs to cluster %s, this one to %s: two clusters never merge",
+		return &Refusal{fmt.Sprintf("node %s at %s belongs to cluster %s, but this node belongs to %s: clusters cannot be merged",
 			m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, expected))}
 	}
 	return nil
@@ -109,20 +109,20 @@ func clusterName(name, id string) string {
 	return fmt.Sprintf("%q (id %s)", name, id)
 }
 
-// forget lets this node be in another cluster than the one that it has heard of.
+// clearLearnedClusterID allows this node to join a cluster other than the one it has seen.
 func (a *admission) clearLearnedClusterID() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.learnedClusterID = ""
 }
 
-// become makes id the identity of this node's cluster.
+// setClusterID records id as this node's cluster ID. It fails if the node already knows a different one.
 func (a *admission) setClusterID(id string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, other := range []string{a.ownClusterID, a.learnedClusterID} {
 		if other != "" && other != id {
-			return fmt.Errorf("this node is with members of the cluster with id %s already, and cannot be of the one with id %s", other, id)
+			return fmt.Errorf("this node already gossips with cluster %s and cannot join cluster %s", other, id)
 		}
 	}
 	a.ownClusterID = id

@@ -25,29 +25,29 @@ func TestClustersNeverMerge(t *testing.T) {
 		err := from.Join([]string{to.addr()})
 		var refusal *Refusal
 		if !errors.As(err, &refusal) {
-			t.Fatalf("%s joins %s: %v", from.conf.Name, to.conf.Name, err)
+			t.Fatalf("%s joining %s: got %v, want a refusal", from.conf.Name, to.conf.Name, err)
 		}
 		for _, phrase := range phrases {
 			if !strings.Contains(err.Error(), phrase) {
-				t.Errorf("%q does not say %q", err, phrase)
+				t.Errorf("%q does not contain %q", err, phrase)
 			}
 		}
-		eventually(t, "the other side refuses as well", func() bool { return to.Stats().Refused > before })
+		eventually(t, "the other side also refuses", func() bool { return to.Stats().Refused > before })
 	}
-	refuses(two, one, `belongs to cluster "blue" (id `+id("1")+`), this one to "blue" (id `+id("2")+`)`)
-	refuses(other, one, `belongs to cluster "blue" (id `+id("1"), `this one to "red" (no id yet)`)
-	// A node without a cluster takes part in one, and then in no other.
+	refuses(two, one, `belongs to cluster "blue" (id `+id("1")+`), but this node belongs to "blue" (id `+id("2")+`)`)
+	refuses(other, one, `belongs to cluster "blue" (id `+id("1"), `this node belongs to "red" (no id yet)`)
+	// A node without a cluster ID can join one cluster, but then no other.
 	joiner := with("d", "blue", "")
 	join(t, joiner, one)
 	awaitView(t, one, "d", alive(joiner))
 	refuses(joiner, two, id("1"), id("2"))
 	if err := joiner.SetClusterID(id("2")); err == nil {
-		t.Error("a node with members of one cluster became one of another")
+		t.Error("SetClusterID accepted an ID that differs from the other members'")
 	}
 	if err := joiner.SetClusterID(id("1")); err != nil {
 		t.Error(err)
 	}
-	eventually(t, "d's cluster is known to a", func() bool {
+	eventually(t, "a learns d's cluster ID", func() bool {
 		for _, m := range one.Members() {
 			if m.Name == "d" {
 				return m.ClusterID == id("1")
@@ -57,11 +57,11 @@ func TestClustersNeverMerge(t *testing.T) {
 	})
 	for _, m := range []*Membership{two, other} {
 		if n := len(m.Members()); n != 1 {
-			t.Errorf("%s knows %d members", m.conf.Name, n)
+			t.Errorf("%s knows %d members, want 1", m.conf.Name, n)
 		}
 	}
-	if !strings.Contains(output.String(), "two clusters never merge") {
-		t.Error("the log does not say why nodes were refused")
+	if !strings.Contains(output.String(), "clusters cannot be merged") {
+		t.Error("the log does not explain the refusals")
 	}
 }
 
@@ -75,11 +75,11 @@ func TestIsolated(t *testing.T) {
 	for _, pair := range [][2]*Membership{{a, b}, {b, a}} {
 		var refusal *Refusal
 		if err := pair[0].Join([]string{pair[1].addr()}); !errors.As(err, &refusal) || !strings.Contains(err.Error(), "--isolated") {
-			t.Errorf("%s joins %s: %v", pair[0].conf.Name, pair[1].conf.Name, err)
+			t.Errorf("%s joining %s: got %v, want a refusal", pair[0].conf.Name, pair[1].conf.Name, err)
 		}
 	}
 	if addrs, bootstrap, err := b.Discover(t.Context()); err != nil || !bootstrap || addrs != nil {
-		t.Errorf("an isolated node: %v, %v, %v", addrs, bootstrap, err)
+		t.Errorf("Discover on an isolated node = %v, %v, %v", addrs, bootstrap, err)
 	}
 }
 
@@ -92,7 +92,7 @@ func newSecret(t *testing.T) auth.Secret {
 	return secret
 }
 
-// When the secrets differ, both nodes name their secret file.
+// TestSecretMismatch verifies that both nodes name their secret file when the secrets differ.
 func TestSecretMismatch(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -108,7 +108,7 @@ func TestSecretMismatch(t *testing.T) {
 	if !errors.Is(err, auth.ErrMismatch) || !strings.Contains(err.Error(), outsider.conf.Secret.String()) {
 		t.Errorf("got %v, want a mismatch that names the file", err)
 	}
-	eventually(t, "the member logs its file", func() bool {
+	eventually(t, "the member logs its secret file", func() bool {
 		return strings.Contains(logged.String(), member.conf.Secret.String())
 	})
 }

@@ -13,12 +13,11 @@ import (
 	"time"
 )
 
-// badPackets is how many bad packets are sent; more in a hunt:
-//
-//	go test -run TestBadInput ./actors/membership -bad-packets 1000000
-var badPackets = flag.Int("bad-packets", 10_000, "bad packets and streams sent by TestBadInput")
+// badPackets is the number of invalid packets to send. For a longer run, use: go test -run TestBadInput
+// ./actors/membership -bad-packets 1000000
+var badPackets = flag.Int("bad-packets", 10_000, "number of invalid packets and connections sent by TestBadInput")
 
-// tap stands between two nodes and keeps what goes by, over UDP and TCP.
+// tap is a proxy between two nodes that records their UDP and TCP traffic.
 type tap struct {
 	port    int
 	to      string
@@ -103,9 +102,8 @@ func (p *tap) seen() (packets, streams [][]byte) {
 	return p.packets, p.streams
 }
 
-// TestBadInput: random bytes, and what nodes really said, truncated, changed and
-// replayed, over UDP and TCP. Nothing panics, the
-// members stay as they are, what was not understood is counted, and logged seldom.
+// TestBadInput sends random bytes, and truncated, corrupted and replayed real traffic, over UDP and TCP. Nothing may
+// panic, the member list must not change, and the invalid input must be counted but rarely logged.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -113,7 +111,7 @@ func TestBadInput(t *testing.T) {
 	c := config(t, base, "a")
 	c.Logger = output.logger()
 	a := start(t, c)
-	// b is known to a by the tap's address, so what a tells it goes by there.
+	// b advertises the tap's address, so a's traffic to b passes through the tap.
 	c = config(t, base, "b")
 	c.Logger, c.Port, c.Advertise = output.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
 	tap := newTap(t, base+2, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
@@ -122,18 +120,17 @@ func TestBadInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitView(t, a, "b", alive(b))
-	eventually(t, "packets and streams go by", func() bool {
+	eventually(t, "the tap sees packets and connections", func() bool {
 		packets, streams := tap.seen()
 		return len(packets) > 5 && len(streams) > 0
 	})
 	begun := time.Now()
 	packets, streams := tap.seen()
 	sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
-	// A machine that has no time for the receiver loses most of a flood: then more
-	// is sent.
+	// On a busy machine most of a flood is dropped before it reaches the receiver, so send more if necessary.
 	for end := time.Now().Add(testTimeout); b.Stats().BadInput < uint64(*badPackets)/20; {
 		if time.Now().After(end) {
-			t.Errorf("%d bad packets were counted", b.Stats().BadInput)
+			t.Errorf("only %d invalid packets were counted", b.Stats().BadInput)
 			break
 		}
 		sendBad(t, b.conf.Port, packets, streams, *badPackets/20)
@@ -145,7 +142,7 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// sendBad sends count bad things to a gossip port, most of them packets.
+// sendBad sends count invalid inputs to a gossip port, mostly as UDP packets.
 func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 	t.Helper()
 	to := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
@@ -159,7 +156,7 @@ func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 		if i%50 != 0 {
 			_, _ = udp.Write(corrupt(r, packets))
 			if i%200 == 1 {
-				time.Sleep(time.Millisecond) // the socket's buffer is finite
+				time.Sleep(time.Millisecond) // Avoid overflowing the socket buffer.
 			}
 			continue
 		}
@@ -175,7 +172,7 @@ func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 	}
 }
 
-// spoil returns random bytes, or one of the real ones as it was or worse.
+// corrupt returns random bytes, or one of the recorded messages, possibly damaged.
 func corrupt(r *rand.Rand, from [][]byte) []byte {
 	random := func(n int) []byte {
 		b := make([]byte, n)
@@ -185,24 +182,24 @@ func corrupt(r *rand.Rand, from [][]byte) []byte {
 		return b
 	}
 	b := append([]byte(nil), from[r.IntN(len(from))]...)
-	if len(b) == 0 { // a stream that was closed before anything came
+	if len(b) == 0 { // The connection was closed before any data arrived.
 		return random(1 + r.IntN(300))
 	}
 	switch r.IntN(6) {
 	case 0:
 		return random(1 + r.IntN(300))
-	case 1: // a message type that exists, and nonsense
+	case 1: // a valid message type with a random body
 		b = random(2 + r.IntN(100))
 		b[0] = byte(r.IntN(15))
 		return b
 	case 2:
 		return b[:r.IntN(len(b)+1)]
-	case 3: // some bytes are others
+	case 3: // a few changed bytes
 		for range 1 + r.IntN(4) {
 			b[r.IntN(len(b))] = byte(r.Uint32())
 		}
 		return b
-	case 4: // a length is another
+	case 4: // a changed length field
 		if at := r.IntN(len(b)); at+4 <= len(b) {
 			binary.BigEndian.PutUint32(b[at:], r.Uint32())
 		}

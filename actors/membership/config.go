@@ -18,26 +18,26 @@ import (
 )
 
 const (
-	// DefaultPort is the gossip port of a node that has the default client port.
+	// DefaultPort is the gossip port of a node that uses the default client port.
 	DefaultPort = 7946
-	// PortSpan is the number of discovery ports, at which the nodes on one machine look for each other.
+	// PortSpan is the number of discovery ports, which nodes on the same machine use to find each other.
 	PortSpan = 48
-	// DiscoveryPort is the first of them. They end below DefaultPort, where the gossip ports of such nodes begin.
+	// DiscoveryPort is the first discovery port. The range ends just below DefaultPort, where the gossip ports begin.
 	DiscoveryPort = DefaultPort - PortSpan
 
-	// maxName bounds the names of nodes, clusters and zones: what a node says of
-	// itself must fit the 512 bytes that serf has for it.
+	// maxNameLength limits the names of nodes, clusters and zones, because a node's tags must fit in serf's 512-byte
+	// limit.
 	maxNameLength = 64
-	// hexID is the length of the identities of nodes and clusters.
+	// hexIDLength is the length of node and cluster IDs.
 	hexIDLength = 40
 )
 
-// Config is how a node takes part.
+// Config configures a node's participation in gossip.
 type Config struct {
-	// Name is the node's name, its own in the cluster: letters, digits, '-', '.' and '_'.
+	// Name is the node's name, which must be unique in the cluster. It may contain letters, digits, '-', '.' and '_'.
 	Name string
-	// Bind is the address to listen on, "": loopback only. Port is the gossip port,
-	// 0: the next free one from BasePort on.
+	// Bind is the address to listen on, or "" for loopback only. Port is the gossip port, or 0 for the first free port
+	// starting at BasePort.
 	Bind string
 	Port int
 	// BasePort is the first discovery port, or 0 for DiscoveryPort.
@@ -45,65 +45,63 @@ type Config struct {
 	// Discoverable makes a node with a fixed Port also listen on the next free discovery port, on loopback, so that
 	// other nodes on this machine find it.
 	Discoverable bool
-	// Advertise is host or host:port at which others reach this node, "": where it listens.
+	// Advertise is the host or host:port at which other nodes reach this one. It defaults to the listening address.
 	Advertise string
-	// Secret authenticates connections, and encrypts all gossip.
+	// Secret authenticates connections and encrypts all gossip.
 	Secret auth.Secret
-	// Cluster is the cluster's name, ClusterID its identity, "": not known yet.
+	// Cluster is the cluster's name. ClusterID is its ID, or "" if that is not yet known.
 	Cluster, ClusterID string
-	// ID is the node's identity, Incarnation another at each start of the process.
+	// ID is the node ID. Incarnation changes every time the process starts.
 	ID          string
 	Incarnation uint64
-	// What else others are told.
+	// The ports and zone that are advertised to other nodes.
 	ClientPort, ActorPort, PeerPort int
 	Zone                            string
 
-	// Isolated: this node joins nobody, and nobody joins it.
+	// Isolated prevents this node from joining other nodes or being joined by them.
 	Isolated bool
-	// Witness: this node founds no cluster, as it keeps no data.
+	// Witness prevents this node from bootstrapping a cluster, because it stores no data.
 	Witness bool
 
 	Logger *slog.Logger
-	// OnChange is given the whole list whenever it has changed, the newest only, in
-	// order, always from the same goroutine. It must not call Shutdown.
+	// OnChange receives the full member list after each change. Calls come in order from a single goroutine, and may
+	// skip intermediate states. It must not call Shutdown.
 	OnChange func([]Member)
 	Timing   Timing
 
 	discoveryPort int // set by Start; 0 if the node listens only on its gossip port
 }
 
-// Timing is what tests shorten. Zero values stand for what a node uses.
+// Timing holds the intervals that tests shorten. Zero values select the defaults.
 type Timing struct {
-	// Reap is how long a failed or left member is remembered, ReapEvery how often
-	// that is looked at.
+	// Reap is how long a member is remembered after it fails or leaves. ReapInterval is how often that is checked.
 	Reap, ReapInterval time.Duration
-	// Rejoin is how often known members that are not alive are called.
+	// Rejoin is the interval between attempts to contact known members that are not alive.
 	Rejoin time.Duration
-	// Patience is how long a port that answers nothing sensible may be a node that
-	// is only slow, when nodes on one machine look for each other.
+	// DiscoveryTimeout is how long local discovery treats a port that gives no valid response as a node that may just
+	// be slow.
 	DiscoveryTimeout time.Duration
 }
 
 const (
-	// probeInterval, probeTimeout and the suspicion below make a dead member failed
-	// in about a second, while one that stood still for half a second is in time to
-	// deny it.
+	// The probe and suspicion settings mark a dead member as failed in about a second, but give a member that paused
+	// for half a second time to refute the suspicion.
 	probeInterval    = 200 * time.Millisecond
 	probeTimeout     = 100 * time.Millisecond
 	suspicionMult    = 4
 	suspicionMaxMult = 2
 	gossipInterval   = 100 * time.Millisecond
-	// awarenessMax bounds how much slower a node judges that is itself in trouble.
+	// awarenessMax limits how much an unhealthy node slows down its own failure detection.
 	awarenessMax = 4
-	// syncInterval is between exchanges of all that is known with one member.
+	// syncInterval is the time between full state exchanges with another member.
 	syncInterval = 10 * time.Second
-	// streamTimeout bounds connecting, and an exchange over a stream.
+	// streamTimeout limits both dialing and a state exchange over TCP.
 	streamTimeout = 3 * time.Second
-	// broadcastTimeout and leavePropagation bound Leave, and SetClusterID.
+	// broadcastTimeout and leavePropagation limit the duration of Leave and SetClusterID.
 	broadcastTimeout = time.Second
 	leavePropagation = 300 * time.Millisecond
-	// bindPatience is how long a port that was asked for may still be somebody
-	// else's: the process before, or a node that holds it while it founds a cluster.
+	// bindTimeout is how long to wait for a configured port that is in use. The previous process may still hold it, or
+	// another node may have reserved it while bootstrapping a cluster.
 	bindTimeout = 2 * time.Second
 )
 
@@ -116,7 +114,7 @@ func (t Timing) withDefaults() Timing {
 	}
 }
 
-// complete checks the configuration and fills in what was left out.
+// withDefaults validates the configuration and returns a copy with defaults filled in.
 func (c Config) withDefaults() (Config, error) {
 	c.Timing = c.Timing.withDefaults()
 	c.Bind = cmp.Or(c.Bind, "127.0.0.1")
@@ -126,29 +124,29 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	var err error
 	if c.Bind, err = resolveOne(c.Bind); err != nil {
-		return c, fmt.Errorf("the address to listen on: %w", err)
+		return c, fmt.Errorf("listen address: %w", err)
 	}
 	switch {
 	case !IsValidName(c.Name):
-		return c, fmt.Errorf("the node's name %q: %w", c.Name, ErrInvalidName)
+		return c, fmt.Errorf("node name %q: %w", c.Name, ErrInvalidName)
 	case !IsValidName(c.Cluster):
-		return c, fmt.Errorf("the cluster's name %q: %w", c.Cluster, ErrInvalidName)
+		return c, fmt.Errorf("cluster name %q: %w", c.Cluster, ErrInvalidName)
 	case c.Zone != "" && !IsValidName(c.Zone):
-		return c, fmt.Errorf("the zone %q: %w", c.Zone, ErrInvalidName)
+		return c, fmt.Errorf("zone %q: %w", c.Zone, ErrInvalidName)
 	case !isHexID(c.ID):
-		return c, fmt.Errorf("the node's identity %q: want %d hexadecimal digits", c.ID, hexIDLength)
+		return c, fmt.Errorf("invalid node ID %q: want %d hexadecimal digits", c.ID, hexIDLength)
 	case c.ClusterID != "" && !isHexID(c.ClusterID):
-		return c, fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", c.ClusterID, hexIDLength)
+		return c, fmt.Errorf("invalid cluster ID %q: want %d hexadecimal digits", c.ClusterID, hexIDLength)
 	case c.Port < 0 || c.Port > 65535 || c.BasePort < 1 || c.BasePort+PortSpan > 65536:
-		return c, fmt.Errorf("%d is no port", c.Port)
+		return c, fmt.Errorf("invalid port %d", c.Port)
 	}
 	return c, nil
 }
 
-// ErrName says what IsName wants.
-var ErrInvalidName = errors.New("give 1 to 64 letters, digits, '-', '.' or '_'")
+// ErrInvalidName is the error for a name that IsValidName rejects.
+var ErrInvalidName = errors.New("must be 1 to 64 letters, digits, '-', '.' or '_'")
 
-// IsName tells whether a node, a cluster or a zone can be named so.
+// IsValidName reports whether s is a valid name for a node, cluster or zone.
 func IsValidName(s string) bool {
 	if s == "" || len(s) > maxNameLength {
 		return false
@@ -167,7 +165,7 @@ func isHexID(s string) bool {
 	return len(s) == hexIDLength && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// resolveOne returns host as an address.
+// resolveOne resolves host to a single IP address.
 func resolveOne(host string) (string, error) {
 	if ip := net.ParseIP(host); ip != nil {
 		return host, nil
@@ -181,7 +179,7 @@ func resolveOne(host string) (string, error) {
 	return ips[0].IP.String(), nil
 }
 
-// serfConfig returns serf's configuration of a node that listens on transport.
+// serfConfig returns the serf configuration for a node that listens on transport.
 func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log.Logger) (*serf.Config, error) {
 	conf := serf.DefaultConfig()
 	conf.Init()
@@ -193,8 +191,8 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	conf.ReapInterval = c.Timing.ReapInterval
 	conf.ReconnectTimeout = c.Timing.Reap
 	conf.TombstoneTimeout = c.Timing.Reap
-	// This package calls absent members itself (join.go), as it knows more addresses. serf would settle a
-	// conflict of names by stopping one of the nodes.
+	// This package reconnects to missing members itself, because it knows more addresses than serf does. Name conflict
+	// resolution is off because serf would stop one of the nodes.
 	conf.ReconnectInterval = 24 * time.Hour
 	conf.EnableNameConflictResolution = false
 	conf.DisableCoordinates = true
@@ -213,10 +211,10 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.PushPullInterval = syncInterval
 	m.TCPTimeout = streamTimeout
 	m.GossipToTheDeadTime = min(m.GossipToTheDeadTime, c.Timing.Reap)
-	// A failed member's name may be taken by another address at once: a process
-	// comes back where it finds free ports.
+	// Let another address reclaim a failed member's name immediately, because a restarted process may get different
+	// ports.
 	m.DeadNodeReclaimTime = time.Nanosecond
-	m.EnableCompression = false // a list of members is small
+	m.EnableCompression = false // Member lists are small.
 	if c.Advertise == "" {
 		return conf, nil
 	}
@@ -225,10 +223,10 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 		host, sport = c.Advertise, strconv.Itoa(port)
 	}
 	if m.AdvertiseAddr, err = resolveOne(strings.Trim(host, "[]")); err != nil {
-		return nil, fmt.Errorf("the address to advertise: %w", err)
+		return nil, fmt.Errorf("advertise address: %w", err)
 	}
 	if m.AdvertisePort, err = strconv.Atoi(sport); err != nil || m.AdvertisePort < 1 || m.AdvertisePort > 65535 {
-		return nil, fmt.Errorf("the address to advertise %q: no port", c.Advertise)
+		return nil, fmt.Errorf("advertise address %q has an invalid port", c.Advertise)
 	}
 	return conf, nil
 }

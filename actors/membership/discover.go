@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// discoverEvery is between two rounds of looking around on this machine.
+	// discoverInterval is the time between scans of the local discovery ports.
 	discoverInterval = 200 * time.Millisecond
-	// strangerFor is how long a port that does not count is not asked again.
+	// ignorePortFor is how long a port is skipped after it turns out not to be a compatible node.
 	ignorePortFor = 10 * time.Second
 )
 
-// Discover finds the other nodes on this machine, on the discovery ports of loopback,
-// and settles who founds the cluster; doc.go says by what rule. It returns either
-// where a cluster is that this node can be a member of, or that this node is to
-// found one: then nobody else on this machine does until SetClusterID or Shutdown.
-// A node that knows its cluster only looks around, and finds what it finds.
+// Discover finds other nodes on this machine through the loopback discovery ports, and decides which node bootstraps
+// the cluster, using the rules in the package comment. It returns either the addresses of a cluster that this node can
+// join, or bootstrap = true. In the latter case no other node on this machine bootstraps until SetClusterID or Shutdown
+// is called. A node that already knows its cluster ID scans once and returns whatever it finds.
 func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bool, err error) {
 	if m.conf.Isolated {
 		return nil, true, nil
@@ -43,17 +42,17 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 			waitFor = lower
 		}
 		if waitFor == "" && m.conf.Witness {
-			waitFor = "a node that keeps keys"
+			waitFor = "a data node"
 		}
 		if waitFor == "" {
 			if scanner.tryClaimBootstrap() {
 				return nil, true, nil
 			}
-			waitFor = "a port that was just taken"
+			waitFor = "a node that has just opened a discovery port"
 		}
 		if logged != waitFor {
 			logged = waitFor
-			m.logs.logger.Info("waiting for another node on this machine to found the cluster", "node", waitFor)
+			m.logs.logger.Info("waiting for another local node to bootstrap the cluster", "node", waitFor)
 		}
 		select {
 		case <-ctx.Done():
@@ -65,8 +64,8 @@ func (m *Membership) Discover(ctx context.Context) (addrs []string, bootstrap bo
 	}
 }
 
-// withCluster returns where the living members are that know their cluster; of
-// another one than this node's they cannot be.
+// bootstrappedAddrs returns the gossip addresses of the live members that know their cluster ID. Admission guarantees
+// that they do not belong to a different cluster.
 func (m *Membership) bootstrappedAddrs() (addrs []string) {
 	for _, member := range m.alivePeers() {
 		if member.ClusterID != "" {
@@ -76,7 +75,7 @@ func (m *Membership) bootstrappedAddrs() (addrs []string) {
 	return addrs
 }
 
-// lower names a living member that comes before this node in founding a cluster.
+// precedingNode describes a live member that takes precedence over this node in bootstrapping, or returns "".
 func (m *Membership) precedingNode() string {
 	for _, member := range m.alivePeers() {
 		if member.localPort() < m.localPort() && !member.Witness {
@@ -97,16 +96,16 @@ func (m *Membership) alivePeers() (alive []Member) {
 	return alive
 }
 
-// lookout is one Discover's view of the gossip ports on this machine.
+// portScanner holds the state of the local discovery ports during one call to Discover.
 type portScanner struct {
 	m     *Membership
 	ports map[int]*portState
 }
 
-// sighting is what was last seen at a port.
+// portState is what the scanner last observed at a port.
 type portState struct {
-	failingSince time.Time // when it first gave no sensible answer
-	ignoredAt    time.Time // when it was found not to count; zero: it may
+	failingSince time.Time // when the port first failed to give a valid response
+	ignoredAt    time.Time // when it was found not to be a compatible node, or zero
 }
 
 // loopback returns the address at which this node looks for other nodes on this machine.
@@ -117,8 +116,8 @@ func (c *Config) loopback() string {
 	return "127.0.0.1"
 }
 
-// round asks at every port that is not known, in their order, and returns one that
-// may yet turn out to be a node.
+// scan probes every unknown port in order. It describes the first one that may still turn out to be a node, or returns
+// "".
 func (l *portScanner) scan() (undecided string) {
 	for port := l.m.conf.BasePort; port < l.m.conf.BasePort+PortSpan; port++ {
 		if l.m.ctx.Err() != nil || l.isKnownPort(port) {
@@ -126,14 +125,13 @@ func (l *portScanner) scan() (undecided string) {
 		}
 		addr := net.JoinHostPort(l.m.conf.loopback(), strconv.Itoa(port))
 		if l.probe(port, addr) && undecided == "" {
-			undecided = "whoever is at " + addr
+			undecided = "the process at " + addr
 		}
 	}
 	return undecided
 }
 
-// known tells whether a port is this node's or a living member's on this machine,
-// for gossip or anything else.
+// isKnownPort reports whether this node or a live member on this machine uses port, for any purpose.
 func (l *portScanner) isKnownPort(port int) bool {
 	self := l.m.Self()
 	for _, m := range append(l.m.alivePeers(), self) {
@@ -145,8 +143,7 @@ func (l *portScanner) isKnownPort(port int) bool {
 	return port == l.m.port
 }
 
-// open asks at a port and tells whether what is there may be a node that has not
-// answered yet.
+// probe tries to join through a port, and reports whether the listener may be a node that has not responded yet.
 func (l *portScanner) probe(port int, addr string) bool {
 	s := l.ports[port]
 	now := time.Now()
@@ -168,20 +165,19 @@ func (l *portScanner) probe(port int, addr string) bool {
 		return true
 	}
 	switch {
-	case !s.ignoredAt.IsZero(): // It has been logged.
+	case !s.ignoredAt.IsZero(): // already logged
 	case errors.Is(err, auth.ErrMismatch):
-		l.m.logs.logger.Warn("not joining a node on this machine", "address", addr, "reason", err)
+		l.m.logs.logger.Warn("not joining local node", "address", addr, "reason", err)
 	default:
-		l.m.logs.logger.Info("a program on this machine has a gossip port and is no node of this cluster", "address", addr, "reason", err)
+		l.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr, "reason", err)
 	}
 	s.ignoredAt = time.Now()
 	return false
 }
 
-// found makes this node the one that founds the cluster, if nobody comes before it.
-// It holds every lower port that is free until there is a cluster: so whoever
-// starts meanwhile comes after this node. A port that it can neither hold nor
-// knows to be a stranger's was taken this moment, by somebody who comes first.
+// tryClaimBootstrap makes this node the one that bootstraps the cluster, unless another node takes precedence. It
+// reserves every free lower port until the cluster exists, so that any node that starts in the meantime ranks after
+// this one. If a lower port can be neither reserved nor ignored, a node that takes precedence has just opened it.
 func (l *portScanner) tryClaimBootstrap() bool {
 	m := l.m
 	var reserved []net.Listener
@@ -198,8 +194,8 @@ func (l *portScanner) tryClaimBootstrap() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Who had a lower port before it could be held, or a cluster, has joined by now,
-	// or was found by the round before.
+	// Any node that opened a lower port before it could be reserved, or that knows a cluster, has either joined by now
+	// or was found by the previous scan.
 	if m.shutDown || m.precedingNode() != "" || len(m.bootstrappedAddrs()) > 0 {
 		closeAll(reserved)
 		return false

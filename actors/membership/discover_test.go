@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// discovery is what a node's Discover came to; founders set their identity as a
-// node does once its catalog is there.
+// discovery is the result of a node's call to Discover. A bootstrapping node also sets its cluster ID, as a real node
+// does once its catalog exists.
 type discovery struct {
 	m         *Membership
 	addrs     []string
@@ -24,13 +24,13 @@ func discover(ctx context.Context, m *Membership) discovery {
 	d := discovery{m: m}
 	d.addrs, d.bootstrap, d.err = m.Discover(ctx)
 	if d.bootstrap {
-		time.Sleep(100 * time.Millisecond) // what founding takes
+		time.Sleep(100 * time.Millisecond) // simulates the time that bootstrapping takes
 		d.err = m.SetClusterID(m.conf.ID)
 	}
 	return d
 }
 
-// TestStartedAtOnce: nodes started in the same instant are one cluster.
+// TestSimultaneousStartFormsOneCluster verifies that exactly one of several nodes started together bootstraps.
 func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -60,21 +60,22 @@ func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 		if d.bootstrap {
 			bootstrapped++
 			if d.m.port != base {
-				t.Errorf("port %d founded the cluster", d.m.port)
+				t.Errorf("the node on port %d bootstrapped, want the lowest port", d.m.port)
 			}
 		} else if len(d.addrs) == 0 {
-			t.Errorf("%s found nobody", d.m.conf.Name)
+			t.Errorf("%s found no cluster", d.m.conf.Name)
 		}
 	}
 	if bootstrapped != 1 {
-		t.Errorf("%d founders", bootstrapped)
+		t.Errorf("%d nodes bootstrapped, want 1", bootstrapped)
 	}
 	for _, d := range results {
-		eventually(t, "all know all", func() bool { return len(d.m.alivePeers()) == nodes-1 })
+		eventually(t, "every node knows all others", func() bool { return len(d.m.alivePeers()) == nodes-1 })
 	}
 }
 
-// Nodes with fixed gossip ports outside the discovery range find each other, and can be joined by host alone.
+// TestDiscoveryPorts verifies that nodes with fixed gossip ports outside the discovery range find each other, and can
+// be joined by host alone.
 func TestDiscoveryPorts(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -103,8 +104,8 @@ func TestDiscoveryPorts(t *testing.T) {
 	}
 }
 
-// TestStrangersDoNotCount: below are a program that says nothing, one that talks
-// nonsense, a node of another cluster, one with another key and one to be alone.
+// TestDiscoveryIgnoresForeignListeners fills the lower ports with a silent listener, a non-Troupe server, a node of
+// another cluster, a node with a different secret and an isolated node.
 func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -139,7 +140,7 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	}
 	m, late := start(t, config(t, base, "m")), start(t, config(t, base, "late"))
 	if m.port != base+5 || late.port != base+6 {
-		t.Fatalf("ports %d and %d above %d", m.port, late.port, base)
+		t.Fatalf("got ports %d and %d with base %d", m.port, late.port, base)
 	}
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), late) }()
@@ -149,7 +150,7 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 || d.addrs[0] != m.addr() {
 		t.Fatalf("%+v", d)
 	}
-	// One that takes a lower port later finds the cluster above it.
+	// A node that later gets a lower port still finds the existing cluster.
 	_ = silent.Close()
 	low := start(t, config(t, base, "low"))
 	if low.port != base {
@@ -160,8 +161,8 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	}
 }
 
-// TestPortsForOtherThings: the nodes' ports for actors are among those for gossip;
-// asking there would take Timing.Patience.
+// TestDiscoverySkipsMembersOtherPorts puts the nodes' control ports in the discovery range. Probing them would block
+// for Timing.DiscoveryTimeout.
 func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -177,7 +178,7 @@ func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	}
 	low, high := with("low", 0), with("high", 4)
 	if low.port != base+1 || high.port != base+2 {
-		t.Fatalf("ports %d and %d above %d", low.port, high.port, base)
+		t.Fatalf("got ports %d and %d with base %d", low.port, high.port, base)
 	}
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), high) }()
@@ -189,7 +190,8 @@ func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	}
 }
 
-// TestFounderDies: who waits for a node that goes away founds the cluster itself.
+// TestBootstrapNodeDies verifies that a waiting node bootstraps the cluster itself when the node that precedes it
+// fails.
 func TestBootstrapNodeDies(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -197,7 +199,7 @@ func TestBootstrapNodeDies(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if addrs, bootstrap, err := high.Discover(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("%v, %v, %v: a node before it has no cluster yet", addrs, bootstrap, err)
+		t.Fatalf("Discover = %v, %v, %v; want it to wait for the preceding node", addrs, bootstrap, err)
 	}
 	_ = low.Shutdown()
 	if d := discover(t.Context(), high); d.err != nil || !d.bootstrap {
@@ -205,8 +207,8 @@ func TestBootstrapNodeDies(t *testing.T) {
 	}
 }
 
-// TestNobodyGetsBelowAFounder: the ports below a founder are held until there is a
-// cluster, so that one that starts then waits for it.
+// TestBootstrapReservesLowerPorts verifies that the bootstrapping node holds the ports below its own until the cluster
+// exists, so that a node that starts in the meantime waits for it.
 func TestBootstrapReservesLowerPorts(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -218,7 +220,7 @@ func TestBootstrapReservesLowerPorts(t *testing.T) {
 	}
 	next := start(t, config(t, base, "next"))
 	if next.port != base+4 {
-		t.Errorf("port %d was taken, the founder has %d", next.port, first.port)
+		t.Errorf("the new node got port %d, but the bootstrapping node has %d", next.port, first.port)
 	}
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), next) }()
@@ -230,6 +232,6 @@ func TestBootstrapReservesLowerPorts(t *testing.T) {
 		t.Fatalf("%+v", d)
 	}
 	if low := start(t, config(t, base, "low")); low.port != base {
-		t.Errorf("the ports were not given back: %d", low.port)
+		t.Errorf("the reserved ports were not released: got port %d", low.port)
 	}
 }

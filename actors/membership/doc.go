@@ -1,32 +1,32 @@
-// Package membership is the gossip between nodes, on serf: it tells which nodes there are, at what
-// addresses, and within about a second which of them no longer answer. It decides nothing: the catalog
-// says which nodes are members, which are down, and which own a shard.
+// Package membership implements gossip between nodes on top of serf. It reports which nodes exist and at which
+// addresses, and detects within about a second when one stops responding. It is only advisory: the catalog decides
+// which nodes are members, which are down and which is the primary of each shard.
 //
-// The lists of different clusters never mix: both sides of a join, and every message about a new node,
-// check the cluster's name and identity (admission.go). A node without an identity of a cluster takes
-// part, and gets the first one that it learns of. A node may come back under another incarnation and at
-// another address: its name is free as soon as it has failed. The members in the catalog are called
-// again and again (SetKnown), also after serf has forgotten them.
+// The member lists of different clusters never merge, because the cluster name and ID are checked on both sides of a
+// join and in every message about a new node. A node without a cluster ID may participate, and is tied to the first ID
+// that it sees. A node may return as a new incarnation at a different address; its name is released as soon as it is
+// marked failed. Members listed in the catalog are contacted periodically, even after serf has forgotten them (see
+// SetKnownAddrs).
 //
-// # Who founds the cluster on one machine
+// # Bootstrapping on a single machine
 //
-// Gossip ports follow client ports and can be anywhere, so each node also listens on the lowest free discovery port
-// from 7898 on, on loopback. (A node without a fixed gossip port gossips there.) Nodes without addresses to join look
-// for others at all discovery ports, up to 7945. Discover repeats these rules until one applies:
+// Gossip ports are derived from client ports and can be anywhere, so each node also listens on the lowest free loopback
+// discovery port, starting at 7898. (A node without a fixed gossip port uses that port for gossip.) A node that has no
+// addresses to join scans all discovery ports, up to 7945. Discover repeats the scan until these rules produce a
+// decision:
 //
-//  1. If a living member knows its cluster's identity, that is the cluster.
-//  2. Otherwise the node with the lowest discovery port founds it; the others wait until
-//     somebody has an identity, or until those before them are gone (about a second).
-//  3. A port is ignored if no process listens there, if the process refuses (another cluster's
-//     name or identity, another cluster secret, --isolated, no Troupe), or if it has given no
-//     proper answer for two seconds (Timing.Patience). Until that is known of every other
-//     port no node founds a cluster.
-//  4. The founder holds all free ports below its own until SetClusterID, so that a node that
-//     starts meanwhile gets a higher one.
+//  1. If a live member knows its cluster ID, the node joins that cluster.
+//  2. Otherwise the node with the lowest discovery port bootstraps. The others wait until a node has a cluster ID, or
+//     until the nodes that precede them have failed, which takes about a second to detect.
+//  3. A port is ignored if nothing listens on it, if the listener refuses (because of a different cluster name, ID or
+//     secret, or --isolated), or if it has given no valid response for two seconds (Timing.DiscoveryTimeout). No node
+//     bootstraps while any port is undecided.
+//  4. The bootstrapping node reserves all free ports below its own until SetClusterID, so a node that starts in the
+//     meantime gets a higher port.
 //
-// So there are two clusters only if a node does not answer for two seconds at that time, or if another program
-// leaves its port to a node at that moment. The two refuse each other, and both log it.
+// Two clusters can therefore form only if a node is unresponsive for two seconds during discovery, or if another
+// program releases a port to a node at just that time. The clusters then refuse each other, and both log it.
 //
-// Packets are encrypted, and connections authenticated, with keys derived from the cluster secret. Other input is
-// counted, and logged once a second at most (log.go).
+// Packets are encrypted and connections are authenticated with keys derived from the cluster secret. Invalid input is
+// counted, and logged at most once per second.
 package membership

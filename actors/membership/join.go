@@ -16,28 +16,27 @@ import (
 )
 
 const (
-	// maxDials bounds the addresses that are called at a time.
+	// maxDials limits the number of concurrent join attempts.
 	maxDials = 16
-	// joinPause is between two rounds of JoinLoop, doubled each time up to maxJoinPause.
+	// JoinLoop waits joinBackoff between attempts, doubling the wait up to maxJoinBackoff.
 	joinBackoff, maxJoinBackoff = 200 * time.Millisecond, 5 * time.Second
-	// maxRejoin bounds how many absent members are called in a round.
+	// maxRejoin limits how many missing members are contacted in one round.
 	maxRejoin = 8
-	// presentEvery is between two attempts to have this node's address taken while
-	// others still believe in its last one; presentFor is how long after a sign of
-	// that it goes on.
+	// While other nodes still know this one by its previous address, it announces itself every announceInterval. It
+	// continues for announceDuration after the last sign of the conflict.
 	announceInterval, announceDuration = 500 * time.Millisecond, 5 * time.Second
 )
 
 var (
-	// ErrSelf: the address is this node's own.
-	ErrSelf = errors.New("that is this node itself")
-	// ErrNoNode: nobody listens there.
-	ErrNoNode = errors.New("nobody listens there")
+	// ErrSelf means that the address belongs to this node.
+	ErrSelf = errors.New("address belongs to this node")
+	// ErrNoNode means that nothing is listening at the address.
+	ErrNoNode = errors.New("no node is listening at this address")
 )
 
-// Join calls the nodes at addrs, host or host:port, at all addresses that the hosts
-// have, and succeeds if one took this node in. The error names why each did not: a
-// *Refusal for a node of another cluster, auth.ErrMismatch, ErrSelf, ErrNoNode.
+// Join contacts the nodes at addrs, each a host or host:port, at every address that the hosts resolve to. It succeeds
+// if at least one accepts this node. Otherwise the error wraps each failure, such as a *Refusal from a node of another
+// cluster, auth.ErrMismatch, ErrSelf or ErrNoNode.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 	targets, err := resolve(ctx, addrs)
@@ -46,7 +45,7 @@ func (m *Membership) Join(addrs []string) error {
 	if len(joined) == 0 {
 		return errors.Join(err, joinErr)
 	}
-	// Once more through serf, which lets all know that this node did not just leave.
+	// Join again through serf, which broadcasts a join intent that overrides any earlier leave.
 	_, err = m.serf.Join(joined[:1], true)
 	if err != nil {
 		return fmt.Errorf("join %s: %w", joined[0], err)
@@ -54,7 +53,7 @@ func (m *Membership) Join(addrs []string) error {
 	return nil
 }
 
-// JoinLoop joins again and again until one answers.
+// JoinLoop retries Join with backoff until it succeeds, ctx is done or Shutdown is called.
 func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 	backoff, logged := joinBackoff, ""
 	for {
@@ -64,7 +63,7 @@ func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 		}
 		if text := err.Error(); text != logged {
 			logged = text
-			m.logs.warn("no node to join yet", text)
+			m.logs.warn("join failed, retrying", text)
 		}
 		select {
 		case <-ctx.Done():
@@ -77,19 +76,19 @@ func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 	}
 }
 
-// SetKnown gives where members are to be found, host:port, as the catalog has it:
-// those that are not alive are called from time to time. serf forgets a member that
-// has been away for a day.
+// SetKnownAddrs sets the function that returns the members' gossip addresses, as host:port, according to the catalog.
+// Those that are not alive are contacted periodically. This is needed because serf forgets a member after a day's
+// absence.
 func (m *Membership) SetKnownAddrs(known func() []string) { m.knownAddrs.Store(&known) }
 
-// keep calls absent members, and presents this node anew while others believe it
-// at another address.
+// maintain periodically contacts missing members, and re-announces this node while other nodes know it by a different
+// address.
 func (m *Membership) maintain() {
 	rejoin := time.NewTicker(m.conf.Timing.Rejoin)
 	defer rejoin.Stop()
 	announce := time.NewTicker(announceInterval)
 	defer announce.Stop()
-	first := 0 // of the absent, where the next round begins
+	first := 0 // index of the missing member at which the next round starts
 	var until time.Time
 	for {
 		select {
@@ -123,12 +122,12 @@ func (m *Membership) rejoin(first int) (next int) {
 		absent = absent[:maxRejoin]
 	}
 	if _, err := m.joinAll(absent); err != nil {
-		m.logs.logger.Debug("absent members", "error", err)
+		m.logs.logger.Debug("cannot reach missing members", "error", err)
 	}
 	return first + len(absent)
 }
 
-// absent returns where members should be that are not alive.
+// missingAddrs returns the addresses of known members that are not alive.
 func (m *Membership) missingAddrs() []string {
 	alive := map[string]bool{}
 	var failed []string
@@ -145,7 +144,7 @@ func (m *Membership) missingAddrs() []string {
 		more, err := resolve(ctx, (*known)())
 		cancel()
 		if err != nil {
-			m.logs.logger.Debug("known members", "error", err)
+			m.logs.logger.Debug("cannot resolve member addresses", "error", err)
 		}
 		failed = append(failed, more...)
 	}
@@ -154,7 +153,7 @@ func (m *Membership) missingAddrs() []string {
 	return slices.DeleteFunc(failed, func(addr string) bool { return alive[addr] })
 }
 
-// call joins the nodes at these addresses and returns those that took this one in.
+// joinAll contacts all of addrs concurrently, and returns the addresses that accepted this node.
 func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
 	answered, results := make([]string, len(addrs)), make([]error, len(addrs))
 	semaphore := make(chan struct{}, maxDials)
@@ -178,8 +177,9 @@ func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
 	return joined, errors.Join(errs...)
 }
 
-// candidates returns the addresses to try for a result of resolve. Gossip ports follow client ports, so a host without
-// a port is tried at this node's own gossip port, at the default one, and on loopback at the first discovery port.
+// candidates returns the addresses to try for a result of resolve. Gossip ports are derived from client ports, so a
+// host without a port is tried at this node's own gossip port, at the default port and, on loopback, at the first
+// discovery port.
 func (m *Membership) candidates(addr string) []string {
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return []string{addr}
@@ -192,8 +192,8 @@ func (m *Membership) candidates(addr string) []string {
 	return slices.Compact(all)
 }
 
-// callAny calls the addresses in order until a node accepts or refuses this one. It returns that address and the
-// result, or else the first failure.
+// joinAny tries the addresses in order until a node accepts or refuses this one. It returns that address and result, or
+// the first failure if no node responded.
 func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	for _, next := range addrs {
 		result := m.joinOne(next)
@@ -207,7 +207,7 @@ func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	return addr, err
 }
 
-// callOne exchanges lists with the node at ip:port.
+// joinOne exchanges member lists with the node at addr, an ip:port.
 func (m *Membership) joinOne(addr string) error {
 	if m.ctx.Err() != nil {
 		return errShutDown
@@ -219,7 +219,7 @@ func (m *Membership) joinOne(addr string) error {
 	if err == nil {
 		return nil
 	}
-	text := err.Error() // memberlist keeps no more of the errors below
+	text := err.Error() // memberlist preserves only the text of the errors below.
 	if last := m.admission.lastRefusal.Load(); last != nil && strings.Contains(text, last.reason) {
 		return last
 	}
@@ -230,10 +230,10 @@ func (m *Membership) joinOne(addr string) error {
 		return m.conf.Secret.Mismatch()
 	}
 	_, after, _ := strings.Cut(text, "failed to join ")
-	return fmt.Errorf("no answer of a Troupe node (%s)", strings.TrimSpace(after))
+	return fmt.Errorf("no valid response from a Troupe node (%s)", strings.TrimSpace(after))
 }
 
-// isSelf tells whether addr, ip:port, is this node.
+// isSelf reports whether addr, an ip:port, refers to this node.
 func (m *Membership) isSelf(addr string) bool {
 	self := m.admission.self.Load()
 	if addr == self.GossipAddr() {
@@ -271,7 +271,7 @@ func resolve(ctx context.Context, addrs []string) ([]string, error) {
 			host = strings.Trim(addr, "[]")
 		}
 		if n, err := strconv.ParseUint(port, 10, 16); hasPort && (err != nil || n == 0) || host == "" {
-			errs = append(errs, fmt.Errorf("%q is no address to join", addr))
+			errs = append(errs, fmt.Errorf("invalid join address %q", addr))
 			continue
 		}
 		ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)

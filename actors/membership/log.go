@@ -10,25 +10,25 @@ import (
 	"time"
 )
 
-// reporter is where serf and memberlist log to. What they say goes to debug, but
-// for input that they could not use: that is counted, and an operator hears of it,
-// as of refused nodes, once a second at most, whatever and however much comes in.
+// logAdapter receives the log output of serf and memberlist, and logs it at debug level. Messages about invalid input
+// are counted and logged as warnings instead. Warnings, including those about refused nodes, are limited to one per
+// second regardless of how much input arrives.
 type logAdapter struct {
 	logger *slog.Logger
 	now    func() time.Time
-	// bad counts packets and streams that could not be used.
+	// badInputs counts invalid packets and connections.
 	badInputs atomic.Uint64
 
 	mu          sync.Mutex
-	lastWarning time.Time // of the last warning
-	suppressed  int       // since
+	lastWarning time.Time
+	suppressed  int // warnings dropped since lastWarning
 }
 
-// warnEvery is the least time between two warnings.
+// warnInterval is the minimum time between two warnings.
 const warnInterval = time.Second
 
-// badInput are the phrases of memberlist and serf for input they could not use.
-// Most of them name the sender, "from=", too; the text in front may quote input.
+// badInputPhrases identify the messages that memberlist and serf log for invalid input. Most of these messages also
+// name the sender after "from=", and the text before that may quote the input.
 var badInputPhrases = []string{
 	"Decrypt packet failed", "missing message type byte", "not supported", "ailed to decode", "ailed to receive",
 	"Failed to read remote state", "Received invalid msgType", "invalid checksum", "unexpected double",
@@ -38,7 +38,7 @@ var badInputPhrases = []string{
 	"Got ping for unexpected node", "Unhandled internal query",
 }
 
-// Write implements io.Writer for the libraries' loggers; each call is a line.
+// Write implements io.Writer for the libraries' loggers. Each call receives one line.
 func (r *logAdapter) Write(line []byte) (int, error) {
 	n := len(line)
 	level, rest := cutLevel(line)
@@ -47,7 +47,7 @@ func (r *logAdapter) Write(line []byte) (int, error) {
 		for _, phrase := range badInputPhrases {
 			if strings.Contains(text, phrase) {
 				r.badInputs.Add(1)
-				r.warn("bad input on the gossip port", text)
+				r.warn("invalid input on gossip port", text)
 				return n, nil
 			}
 		}
@@ -58,7 +58,7 @@ func (r *logAdapter) Write(line []byte) (int, error) {
 	return n, nil
 }
 
-// cutLevel splits "[ERR] memberlist: text".
+// cutLevel splits a line such as "[ERR] memberlist: text" into its level and the remainder.
 func cutLevel(line []byte) (level string, rest []byte) {
 	if len(line) == 0 || line[0] != '[' {
 		return "", line
@@ -70,7 +70,7 @@ func cutLevel(line []byte) (level string, rest []byte) {
 	return string(line[1:end]), line[end+1:]
 }
 
-// warn logs unless it did a moment ago.
+// warn logs a warning, unless one was logged within the last warnInterval.
 func (r *logAdapter) warn(what, detail string) {
 	r.mu.Lock()
 	now := r.now()
@@ -82,6 +82,6 @@ func (r *logAdapter) warn(what, detail string) {
 	suppressed := r.suppressed
 	r.lastWarning, r.suppressed = now, 0
 	r.mu.Unlock()
-	const longest = 400 // a detail may quote what came in
+	const longest = 400 // The detail may quote untrusted input.
 	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "more_since_last", suppressed)
 }

@@ -26,7 +26,7 @@ func TestLogAdapter(t *testing.T) {
 	write("no level")
 	write("[no end")
 	if lines() != 0 || r.badInputs.Load() != 0 {
-		t.Errorf("logged for an operator: %s", output)
+		t.Errorf("unexpected log output: %s", output)
 	}
 	for range 1000 {
 		write("[ERR] memberlist: msg type (77) not supported from=1.2.3.4:5")
@@ -63,14 +63,14 @@ func TestParseMember(t *testing.T) {
 			s := good()
 			s.Tags[tag] = value
 			if m, err := parseMember(&s); err == nil {
-				t.Errorf("tag %s=%q: %+v", tag, value, m)
+				t.Errorf("accepted tag %s=%q: %+v", tag, value, m)
 			}
 		}
 	}
 	s = good()
 	s.Name = "a/b"
 	if _, err := parseMember(&s); err == nil {
-		t.Error("a name with a slash")
+		t.Error("accepted a name with a slash")
 	}
 	c.Cluster, c.Zone, c.Incarnation, c.Isolated = strings.Repeat("c", maxNameLength), strings.Repeat("z", maxNameLength), 1<<64-1, true
 	c.ClientPort, c.ActorPort = 65535, 65535
@@ -79,7 +79,7 @@ func TestParseMember(t *testing.T) {
 		size += len(k) + len(v) + 4
 	}
 	if size > 500 {
-		t.Errorf("the longest tags have %d bytes, serf's limit is 512", size)
+		t.Errorf("the longest tags take %d bytes, but serf's limit is 512", size)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestConfig(t *testing.T) {
 		c := good
 		invalidate(&c)
 		if _, err := c.withDefaults(); err == nil {
-			t.Errorf("a bad %s is taken", what)
+			t.Errorf("accepted an invalid %s", what)
 		}
 	}
 }

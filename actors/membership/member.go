@@ -11,15 +11,15 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Status is a member's state as gossip has it. Only the catalog decides.
+// Status is a member's state according to gossip. It is advisory; the catalog's state is authoritative.
 type Status uint8
 
-// The states of a member.
+// Member statuses.
 const (
 	Alive Status = iota
-	// Failed: it did not answer for about a second.
+	// Failed means that the member has not responded for about a second.
 	Failed
-	// Left: it has left, and said so.
+	// Left means that the member announced its departure.
 	Left
 )
 
@@ -27,7 +27,7 @@ var statusNames = [...]string{"alive", "failed", "left"}
 
 func (s Status) String() string { return statusNames[s] }
 
-// Member is a node's description of itself.
+// Member describes a node as it advertises itself through gossip.
 type Member struct {
 	Name, ID string
 	// Addr is an IP address.
@@ -39,31 +39,33 @@ type Member struct {
 	Recovery                                    Recovery
 	Incarnation                                 uint64
 	Isolated                                    bool
-	Witness                                     bool // it founds no cluster
+	Witness                                     bool // A witness never bootstraps a cluster.
 	Status                                      Status
 }
 
-// Recovery describes the new cluster with which the rest of a cluster goes on that has lost most of its nodes. Gossip
-// goes on among the nodes of both, so that those that come back learn of it. The zero value: there was no recovery.
+// Recovery identifies the new cluster that the surviving nodes formed after a permanent loss of quorum. Nodes of the
+// old and the new cluster keep gossiping, so that returning nodes learn of the recovery. The zero value means that
+// there has been no recovery.
 type Recovery struct {
 	Count int
 	ID    string
 }
 
-// ClusterNow returns the identity that the member's cluster has now, "": it has none.
+// CurrentClusterID returns the member's cluster ID after any recoveries, or "" if it has none.
 func (m *Member) CurrentClusterID() string { return cmp.Or(m.Recovery.ID, m.ClusterID) }
 
-// GossipAddr is where the member can be joined.
+// GossipAddr returns the host:port at which the member can be joined.
 func (m *Member) GossipAddr() string { return net.JoinHostPort(m.Addr, strconv.Itoa(m.GossipPort)) }
 
-// localPort is the port at which nodes on the same machine find the member. The lowest one bootstraps the cluster.
+// localPort returns the port at which nodes on the same machine find the member. The member with the lowest one
+// bootstraps the cluster.
 func (m *Member) localPort() int { return cmp.Or(m.DiscoveryPort, m.GossipPort) }
 
-// wireVersion is of the tags, and of how the catalog carries out its entries. A node with another one is not understood.
-// 2: a member may keep its shards' data on a disk.
+// wireVersion covers the format of the tags and the semantics of catalog entries. Nodes with a different version are
+// refused.
 const wireVersion = "2"
 
-// The tags, short as all of them share 512 bytes.
+// Tag names. They are short because all tags share a 512-byte limit.
 const (
 	tagVersion, tagCluster, tagClusterID = "v", "c", "i"
 	tagID, tagIncarnation, tagPorts      = "n", "k", "p"
@@ -93,48 +95,48 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 	return tags
 }
 
-// parseMember reads and checks a node's description of itself.
+// parseMember decodes and validates the tags that a node advertises.
 func parseMember(s *serf.Member) (Member, error) {
 	t := s.Tags
 	m := Member{Name: s.Name, Addr: s.Addr.String(), GossipPort: int(s.Port), ID: t[tagID], Zone: t[tagZone],
 		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "", Witness: t[tagWitness] != ""}
 	bad := func(what string) (Member, error) {
-		return Member{}, fmt.Errorf("the node %.*q at %s is no Troupe node of this version: %s", maxNameLength, m.Name, m.GossipAddr(), what)
+		return Member{}, fmt.Errorf("node %.*q at %s is not a compatible Troupe node: %s", maxNameLength, m.Name, m.GossipAddr(), what)
 	}
 	switch {
 	case t[tagVersion] != wireVersion:
-		return bad("its version")
+		return bad("unsupported version")
 	case !IsValidName(m.Name) || !IsValidName(m.Cluster) || m.Zone != "" && !IsValidName(m.Zone):
-		return bad("its names")
+		return bad("invalid node, cluster or zone name")
 	case !isHexID(m.ID) || m.ClusterID != "" && !isHexID(m.ClusterID):
-		return bad("its identities")
+		return bad("invalid node or cluster ID")
 	}
 	var err error
 	if m.Incarnation, err = strconv.ParseUint(t[tagIncarnation], 36, 64); err != nil {
-		return bad("its incarnation")
+		return bad("invalid incarnation")
 	}
 	if r := t[tagRecovery]; r != "" {
 		times, id, _ := strings.Cut(r, ",")
 		n, err := strconv.ParseUint(times, 10, 31)
 		if err != nil || n == 0 || !isHexID(id) || m.ClusterID == "" {
-			return bad("what it says of its cluster's recovery")
+			return bad("invalid recovery tag")
 		}
 		m.Recovery = Recovery{int(n), id}
 	}
 	ports := strings.Split(t[tagPorts], ",")
 	if len(ports) != 3 {
-		return bad("its ports")
+		return bad("invalid ports")
 	}
 	for i, to := range []*int{&m.ClientPort, &m.ActorPort, &m.PeerPort} {
 		port, err := strconv.ParseUint(ports[i], 10, 16)
 		if err != nil {
-			return bad("its ports")
+			return bad("invalid ports")
 		}
 		*to = int(port)
 	}
 	discoveryPort, err := strconv.ParseUint(cmp.Or(t[tagDiscoveryPort], "0"), 10, 16)
 	if err != nil {
-		return bad("its ports")
+		return bad("invalid discovery port")
 	}
 	m.DiscoveryPort = int(discoveryPort)
 	switch s.Status {
@@ -142,13 +144,13 @@ func parseMember(s *serf.Member) (Member, error) {
 		m.Status = Failed
 	case serf.StatusLeft:
 		m.Status = Left
-	default: // one that is leaving still answers
+	default: // A member that is in the process of leaving still responds.
 		m.Status = Alive
 	}
 	return m, nil
 }
 
-// parseMembers returns the members in the order of their names.
+// parseMembers returns the valid members, sorted by name.
 func parseMembers(all []serf.Member) []Member {
 	list := make([]Member, 0, len(all))
 	for i := range all {

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// lookEvery is how often the list is compared with the one last handed out
-	// unasked: serf tells no event of a member that takes its leave back.
+	// pollInterval is how often the member list is checked for changes without an event. Polling is needed because serf
+	// emits no event when a member cancels its departure.
 	pollInterval = time.Second
-	// eventBuffer is of serf's events, which only wake the one who compares.
+	// eventBuffer is the capacity of the channel for serf's events, which serve only to wake notifyLoop.
 	eventBuffer = 256
 )
 
-// Membership is this node's part in the gossip.
+// Membership is this node's gossip endpoint.
 type Membership struct {
 	conf      Config
 	port      int
@@ -33,33 +33,33 @@ type Membership struct {
 
 	ctx          context.Context
 	cancel       context.CancelFunc
-	changed      chan struct{} // of one: something may have
-	notifierDone chan struct{} // closed: OnChange is not called any more
+	changed      chan struct{} // capacity 1; signals that the member list may have changed
+	notifierDone chan struct{} // closed after the last call to OnChange
 	knownAddrs   atomic.Pointer[func() []string]
-	recovery     atomic.Pointer[Recovery] // nil: none
+	recovery     atomic.Pointer[Recovery] // nil if the cluster was never recovered
 
 	// mu is held by SetClusterID, Leave and Shutdown.
 	mu            sync.Mutex
 	shutDown      bool
-	reservedPorts []net.Listener // lower ports, while this node founds a cluster
+	reservedPorts []net.Listener // lower discovery ports, held while this node bootstraps
 }
 
-// Stats counts what was refused.
+// Stats counts rejected gossip traffic.
 type Stats struct {
-	// BadInput counts packets and streams that were not understood.
+	// BadInput is the number of invalid packets and connections.
 	BadInput uint64
-	// Refused counts nodes that do not belong here, each time they try.
+	// Refused is the number of join attempts by nodes that do not belong to this cluster.
 	Refused uint64
 }
 
-// Start begins to listen. The node is alone until Join or Discover finds others.
+// Start opens the gossip port. The node knows no other members until Join or Discover finds them.
 func Start(c Config) (*Membership, error) {
 	conf, err := c.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	if ip := net.ParseIP(conf.Bind); ip.IsUnspecified() && ip.To4() == nil && conf.Advertise == "" {
-		return nil, errors.New("a node that listens on all addresses has to advertise one")
+		return nil, errors.New("an advertise address is required when listening on all interfaces")
 	}
 	r := &logAdapter{logger: conf.Logger.With("part", "membership"), now: time.Now}
 	logger := log.New(r, "", 0)
@@ -102,30 +102,30 @@ func Start(c Config) (*Membership, error) {
 	return m, nil
 }
 
-// Self returns this node's description, as others get it.
+// Self returns this node as other nodes see it.
 func (m *Membership) Self() Member {
 	self := *m.admission.self.Load()
 	self.ClusterID, self.Recovery = m.admission.clusterID(), m.currentRecovery()
 	return self
 }
 
-// Members returns all nodes that are known, this one too, in the order of names.
+// Members returns all known nodes, including this one, sorted by name.
 func (m *Membership) Members() []Member { return parseMembers(m.serf.Members()) }
 
-// Namesake returns the last node with this node's name at another address, nil if there is none. It may be this
-// node's last process.
+// ConflictingNode returns the last node that was seen using this node's name at a different address, or nil if there is
+// none. It may be this node's previous incarnation.
 func (m *Membership) ConflictingNode() *Member { return m.admission.conflicting.Load() }
 
-// Stats returns what was refused so far.
+// Stats returns the counts of rejected traffic since Start.
 func (m *Membership) Stats() Stats {
 	return Stats{BadInput: m.logs.badInputs.Load(), Refused: m.admission.refused.Load()}
 }
 
-// SetClusterID tells the others the identity of this node's cluster, and ends a founding that Discover began. It
-// fails if there are members of another cluster.
+// SetClusterID advertises this node's cluster ID and releases the ports that Discover reserved. It fails if the member
+// list contains nodes of another cluster.
 func (m *Membership) SetClusterID(id string) error {
 	if !isHexID(id) {
-		return fmt.Errorf("the cluster's identity %q: want %d hexadecimal digits", id, hexIDLength)
+		return fmt.Errorf("invalid cluster ID %q: want %d hexadecimal digits", id, hexIDLength)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +142,7 @@ func (m *Membership) SetClusterID(id string) error {
 	return nil
 }
 
-// SetRecovery tells the others that this node's cluster was recovered.
+// SetRecovery advertises that this node's cluster was recovered.
 func (m *Membership) SetRecovery(r Recovery) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -159,31 +159,31 @@ func (m *Membership) currentRecovery() (r Recovery) {
 	return r
 }
 
-// Forget lets this node join another cluster than the one whose identity it has learned, if that has no members
-// any more.
+// ResetClusterID discards the cluster ID that this node learned from other nodes, so that it can join a different
+// cluster. It does nothing while that cluster still has live members.
 func (m *Membership) ResetClusterID() {
 	if len(m.bootstrappedAddrs()) == 0 {
 		m.admission.clearLearnedClusterID()
 	}
 }
 
-var errShutDown = errors.New("the membership was shut down")
+var errShutDown = errors.New("gossip has been shut down")
 
-// present sends this node's description to the others again. The caller holds m.mu.
+// announce broadcasts this node's tags again. The caller must hold m.mu.
 func (m *Membership) announce() {
-	// It fails if no node took it in time. Then they get it with the next exchange.
+	// SetTags fails if the broadcast times out. The other nodes then get the tags in the next state exchange.
 	if err := m.serf.SetTags(m.conf.tags(m.admission.clusterID(), m.currentRecovery())); err != nil {
-		m.logs.logger.Debug("presenting this node", "error", err)
+		m.logs.logger.Debug("cannot broadcast gossip tags", "error", err)
 	}
 }
 
-// release gives back the ports held while a cluster was founded. The caller holds m.mu.
+// releasePorts closes the ports that were reserved for bootstrapping. The caller must hold m.mu.
 func (m *Membership) releasePorts() {
 	closeAll(m.reservedPorts)
 	m.reservedPorts = nil
 }
 
-// Leave tells the others that this node leaves. It takes about two seconds at most. Call Shutdown after it.
+// Leave announces that this node is leaving. It takes at most about two seconds, and should be followed by Shutdown.
 func (m *Membership) Leave() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -197,7 +197,7 @@ func (m *Membership) Leave() error {
 	return nil
 }
 
-// Shutdown stops the gossip. Without Leave before it, others see this node fail.
+// Shutdown stops gossiping. Unless Leave was called first, other nodes see this node as failed.
 func (m *Membership) Shutdown() error {
 	m.mu.Lock()
 	m.releasePorts()
@@ -209,7 +209,7 @@ func (m *Membership) Shutdown() error {
 	return err
 }
 
-// drain reads serf's events, without which serf would stop.
+// drainEvents consumes serf's events, because serf blocks if they are not read.
 func (m *Membership) drainEvents(events <-chan serf.Event) {
 	for {
 		select {
@@ -228,7 +228,7 @@ func (m *Membership) wake() {
 	}
 }
 
-// notify logs changes of the list, and calls OnChange with the new one.
+// notifyLoop logs changes to the member list and passes each new list to OnChange.
 func (m *Membership) notifyLoop() {
 	defer close(m.notifierDone)
 	ticker := time.NewTicker(pollInterval)
@@ -250,7 +250,7 @@ func (m *Membership) notifyLoop() {
 	}
 }
 
-// logChanges logs members that are new, or have another status.
+// logChanges logs the members that are new, have restarted or have changed status.
 func (m *Membership) logChanges(last, current []Member) {
 	previous := make(map[string]Member, len(last))
 	for _, member := range last {

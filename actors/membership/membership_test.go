@@ -17,11 +17,11 @@ import (
 	"github.com/troupedb/troupe/actors/auth"
 )
 
-const testTimeout = 20 * time.Second // for what takes a second or two
+const testTimeout = 20 * time.Second // generous limit for events that take a second or two
 
 func id(c string) string { return strings.Repeat(c, hexIDLength)[:hexIDLength] }
 
-// freeBase returns the first of a range of ports of which the first few are free.
+// freeBase returns the start of a port range whose first few ports are free.
 func freeBase(t *testing.T) int {
 	t.Helper()
 	for range 100 {
@@ -78,12 +78,12 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); !holds(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", testTimeout, what)
+			t.Fatalf("timed out after %v waiting until %s", testTimeout, what)
 		}
 	}
 }
 
-// sees tells what m thinks of the member of this name, "" if it knows none.
+// sees describes the named member as m sees it, or returns "" if m does not know it.
 func sees(m *Membership, name string) string {
 	for _, member := range m.Members() {
 		if member.Name == name {
@@ -115,7 +115,7 @@ func failed(m *Membership) string {
 	return fmt.Sprintf("failed %d at %s", m.conf.Incarnation, m.addr())
 }
 
-// logs is a logger whose lines can be read.
+// logs collects log output for inspection.
 type logs struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -152,7 +152,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 		lists = append(lists, strings.Join(line, ", "))
 	}
 	a := start(t, c)
-	eventually(t, "the first list is told", func() bool { // lists that follow quickly are told as one
+	eventually(t, "the first list is delivered", func() bool { // Lists that follow each other quickly are coalesced.
 		mu.Lock()
 		defer mu.Unlock()
 		return len(lists) > 0
@@ -185,7 +185,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "c has left", func() bool { return strings.HasPrefix(sees(a, "c"), "left") })
-	eventually(t, "the last list is told", func() bool {
+	eventually(t, "the last list is delivered", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return lists[len(lists)-1] == "a alive, b failed, c left"
@@ -193,17 +193,17 @@ func TestMembersFailAndLeave(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if lists[0] != "a alive" {
-		t.Errorf("first told %q", lists[0])
+		t.Errorf("first list is %q", lists[0])
 	}
 	for i := 1; i < len(lists); i++ {
 		if lists[i] == lists[i-1] && i > 3 {
-			t.Errorf("told twice: %q", lists[i])
+			t.Errorf("list delivered twice: %q", lists[i])
 		}
 	}
 }
 
-// TestComesBack: a process that is started anew is taken back at once, at its old
-// address or another, before or after it was seen to fail, or after it has left.
+// TestRejoin verifies that a restarted node is readmitted immediately, at its old address or a new one, whether it was
+// still considered alive, had been marked failed or had left.
 func TestRejoin(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -224,11 +224,11 @@ func TestRejoin(t *testing.T) {
 	}
 	down := func(m *Membership) { _ = m.Shutdown() }
 	one := run(base+5, down)
-	two := run(base+5, down) // at once, in place
+	two := run(base+5, down) // immediately, at the same address
 	awaitView(t, a, "c", failed(two))
 	awaitView(t, b, "c", failed(two))
-	three := run(base+6, down) // after its failure, elsewhere
-	four := run(base+7, down)  // at once, elsewhere: nobody knows yet that three is gone
+	three := run(base+6, down) // after the failure was detected, at a new address
+	four := run(base+7, down)  // at a new address, before the failure is detected
 	awaitView(t, a, "c", failed(four))
 	run(base+7, func(m *Membership) { _ = m.Leave(); _ = m.Shutdown() })
 	awaitView(t, a, "c", fmt.Sprintf("left %d at %s", c.Incarnation, four.addr()))
@@ -236,8 +236,8 @@ func TestRejoin(t *testing.T) {
 	_, _ = one, three
 }
 
-// TestComesBackAfterReap: serf has forgotten the member, and it knows nobody; the
-// address in the catalog brings it back.
+// TestRejoinAfterReap verifies that the address in the catalog reconnects a member that serf has forgotten and that
+// knows no other nodes.
 func TestRejoinAfterReap(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -257,8 +257,8 @@ func TestRejoinAfterReap(t *testing.T) {
 	awaitView(t, back, "a", alive(a))
 }
 
-// TestRemembered: within serf's memory the address that failed is called, though
-// nobody gave it.
+// TestFailedAddressIsRetried verifies that the address of a failed member is retried for as long as serf remembers it,
+// even without SetKnownAddrs.
 func TestFailedAddressIsRetried(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -273,8 +273,8 @@ func TestFailedAddressIsRetried(t *testing.T) {
 	awaitView(t, a, "b", alive(back))
 }
 
-// TestNamesake: who comes second with a name is not listed, the first stays, and the
-// second's log says why. Neither is stopped.
+// TestNameConflict verifies that the second node with a name is not listed and logs the conflict, while the first stays
+// listed. Neither is stopped.
 func TestNameConflict(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
@@ -285,7 +285,7 @@ func TestNameConflict(t *testing.T) {
 	c.ID, c.Logger = id("e"), output.logger()
 	second := start(t, c)
 	join(t, second, a)
-	eventually(t, "the log says so", func() bool { return strings.Contains(output.String(), "a name is one node's") })
+	eventually(t, "the conflict is logged", func() bool { return strings.Contains(output.String(), "node name conflict") })
 	for range 10 {
 		if got := sees(a, "b"); got != alive(first) {
 			t.Fatalf("a sees b as %s", got)
@@ -293,7 +293,7 @@ func TestNameConflict(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	_ = first.Shutdown()
-	awaitView(t, a, "b", alive(second)) // it presents itself for a while
+	awaitView(t, a, "b", alive(second)) // It keeps announcing itself for a while.
 }
 
 func TestJoinErrors(t *testing.T) {
@@ -305,7 +305,7 @@ func TestJoinErrors(t *testing.T) {
 	}
 	closedPort := net.JoinHostPort("127.0.0.1", strconv.Itoa(base+7))
 	if err := a.Join([]string{closedPort}); !errors.Is(err, ErrNoNode) {
-		t.Errorf("joining nobody: %v", err)
+		t.Errorf("joining a closed port: %v", err)
 	}
 	for _, addr := range []string{"", "host:port", "127.0.0.1:0", "127.0.0.1:70000"} {
 		if err := a.Join([]string{addr}); err == nil {
@@ -314,11 +314,11 @@ func TestJoinErrors(t *testing.T) {
 	}
 	b := start(t, config(t, base, "b"))
 	if err := b.Join([]string{"127.0.0.1:70000", closedPort, b.addr(), a.addr()}); err != nil {
-		t.Errorf("one of four answers: %v", err)
+		t.Errorf("joining with one good address out of four: %v", err)
 	}
 	_, err := Start(func() Config { c := config(t, base, "c"); c.Port = a.port; return c }())
 	if err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("a port asked for that is not free: %v", err)
+		t.Errorf("starting on a port that is in use: %v", err)
 	}
 }
 
@@ -331,7 +331,7 @@ func TestJoinLoopWaits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		// localhost has several addresses where there is IPv6; the node is at one.
+		// With IPv6, localhost resolves to several addresses, and the node listens on only one.
 		done <- a.JoinLoop(ctx, []string{"localhost:" + strconv.Itoa(c.Port)})
 	}()
 	time.Sleep(50 * time.Millisecond)
@@ -342,6 +342,6 @@ func TestJoinLoopWaits(t *testing.T) {
 	awaitView(t, b, "a", alive(a))
 	cancel()
 	if err := a.JoinLoop(ctx, []string{"127.0.0.1:1"}); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrNoNode) {
-		t.Errorf("a loop called off: %v", err)
+		t.Errorf("cancelled JoinLoop: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestMain lets the test's binary be a node of its own, too.
+// TestMain lets the test binary also run as a child node.
 func TestMain(m *testing.M) {
 	base, err := strconv.Atoi(os.Getenv("MEMBERSHIP_TEST_BASE"))
 	if err != nil {
@@ -28,11 +28,11 @@ func TestMain(m *testing.M) {
 		fmt.Println(err)
 		os.Exit(1)
 	}
-	time.Sleep(3 * time.Minute) // killed long before
+	time.Sleep(3 * time.Minute) // The parent kills it much sooner.
 }
 
-// TestPause: a process that stands still for less than half a second is not taken
-// for dead, one that stands still for longer is, and is taken back when it goes on.
+// TestPause verifies that a process paused for less than half a second is not marked failed, and that one paused for
+// longer is marked failed and then readmitted when it resumes.
 func TestPause(t *testing.T) {
 	base := freeBase(t)
 	var fails atomic.Int64
@@ -58,9 +58,9 @@ func TestPause(t *testing.T) {
 	time.Sleep(400 * time.Millisecond)
 	_ = child.Process.Signal(syscall.SIGCONT)
 	took := time.Since(begun)
-	time.Sleep(1200 * time.Millisecond) // suspicions made meanwhile come to an end
+	time.Sleep(1200 * time.Millisecond) // Let any suspicions time out.
 	if took < 500*time.Millisecond && fails.Load() > 0 {
-		t.Errorf("taken for dead after %v", took)
+		t.Errorf("marked failed after a pause of %v", took)
 	}
 	_ = child.Process.Signal(syscall.SIGSTOP)
 	awaitView(t, a, "child", fmt.Sprint("failed 1 at 127.0.0.1:", base+1))

@@ -17,12 +17,12 @@ import (
 	"github.com/troupedb/troupe/actors/auth"
 )
 
-// maxStreams bounds the connections to the gossip port that are served at a time;
-// memberlist itself takes what comes, and each may hold memory until it times out.
+// maxStreams limits the concurrent connections to the gossip port. memberlist has no limit of its own, and each
+// connection can hold memory until it times out.
 const maxStreams = 128
 
-// transport is memberlist's own with that limit, and with authenticated connections. memberlist would otherwise
-// buffer up to 20 MB from anyone before it tries to decrypt it.
+// transport wraps memberlist's transport to authenticate and limit connections. memberlist would otherwise buffer up to
+// 20 MB from any sender before trying to decrypt it.
 type transport struct {
 	*memberlist.NetTransport
 	auth      auth.Server
@@ -30,7 +30,7 @@ type transport struct {
 	streams   chan net.Conn
 	open      atomic.Int32
 	logs      *logAdapter
-	ctx       context.Context // ends with Shutdown
+	ctx       context.Context // cancelled by Shutdown
 	cancel    context.CancelFunc
 }
 
@@ -73,12 +73,12 @@ func (t *transport) listenForDiscovery(c *Config) int {
 		}()
 		return port
 	}
-	t.logs.logger.Warn("no discovery port is free, so other nodes on this machine need --join to find this one",
+	t.logs.logger.Warn("no free discovery port: other local nodes need --join to find this node",
 		"first", c.BasePort, "last", c.BasePort+PortSpan-1)
 	return 0
 }
 
-// listen takes the configured port, or the next free one from the first on.
+// listen opens the configured port or, if there is none, the first free discovery port.
 func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, error) {
 	if c.Port != 0 {
 		deadline := time.Now().Add(bindTimeout)
@@ -88,7 +88,7 @@ func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, err
 				return t, c.Port, nil
 			}
 			if !inUse(err) || time.Now().After(deadline) {
-				return nil, 0, fmt.Errorf("the gossip port: %w", err)
+				return nil, 0, fmt.Errorf("open gossip port: %w", err)
 			}
 			time.Sleep(bindTimeout / 40)
 		}
@@ -99,16 +99,17 @@ func (c *Config) listen(logger *log.Logger, r *logAdapter) (*transport, int, err
 			return t, port, nil
 		}
 		if !inUse(err) {
-			return nil, 0, fmt.Errorf("a gossip port: %w", err)
+			return nil, 0, fmt.Errorf("open gossip port: %w", err)
 		}
 	}
-	return nil, 0, fmt.Errorf("none of the gossip ports %d to %d is free", c.BasePort, c.BasePort+PortSpan-1)
+	return nil, 0, fmt.Errorf("no free gossip port in the range %d to %d", c.BasePort, c.BasePort+PortSpan-1)
 }
 
-// inUse tells whether somebody else has the port; memberlist keeps the text only.
+// inUse reports whether err means that the port is in use. It matches the text because memberlist does not wrap the
+// error.
 func inUse(err error) bool { return strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) }
 
-// pump authenticates the connections to the gossip port.
+// acceptLoop authenticates incoming connections to the gossip port.
 func (t *transport) acceptLoop() {
 	for {
 		select {
@@ -120,19 +121,19 @@ func (t *transport) acceptLoop() {
 	}
 }
 
-// admit hands a connection to memberlist if it authenticates and there is room for it.
+// admit passes a connection to memberlist if it authenticates and the limit allows it.
 func (t *transport) admit(c net.Conn) {
 	if err := t.auth.Accept(t.ctx, c); err != nil {
 		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
 			t.logs.badInputs.Add(1)
-			t.logs.warn("refused a connection to the gossip port", fmt.Sprintf("%s: %v", c.RemoteAddr(), err))
+			t.logs.warn("gossip connection refused", fmt.Sprintf("%s: %v", c.RemoteAddr(), err))
 		}
 		return
 	}
 	if t.open.Add(1) > maxStreams {
 		t.open.Add(-1)
 		t.logs.badInputs.Add(1)
-		t.logs.warn("too many connections to the gossip port", c.RemoteAddr().String())
+		t.logs.warn("too many gossip connections", c.RemoteAddr().String())
 		_ = c.Close()
 		return
 	}
@@ -165,8 +166,8 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements memberlist.Transport. The pump runs until the listeners are
-// closed, as they wait for whoever takes their last connections.
+// Shutdown implements memberlist.Transport. acceptLoop keeps running until the listeners have closed, because they
+// block until their last connections are consumed.
 func (t *transport) Shutdown() error {
 	err := t.NetTransport.Shutdown()
 	if t.discovery != nil {
@@ -176,7 +177,7 @@ func (t *transport) Shutdown() error {
 	return err
 }
 
-// abandon shuts down a transport that no memberlist came to use.
+// abandon shuts down a transport that was never handed to a running memberlist.
 func (t *transport) abandon() {
 	go func() {
 		for {
@@ -192,7 +193,7 @@ func (t *transport) abandon() {
 	_ = t.Shutdown()
 }
 
-// stream gives its place back when it is closed.
+// countedConn decrements the count of open connections when it is closed.
 type countedConn struct {
 	net.Conn
 	open   *atomic.Int32

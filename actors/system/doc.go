@@ -1,4 +1,3 @@
-// Package system starts Proto.Actor as Troupe uses it: it logs nothing below
-// warnings, and a child that fails can be stopped instead of being restarted, so
-// that its parent decides what becomes of its work.
+// Package system configures Proto.Actor for Troupe. It suppresses log messages below warning level and provides two
+// supervision policies: StopFailed, which leaves a failed child's work to its parent, and AlwaysRestart.
 package system

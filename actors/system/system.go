@@ -9,16 +9,16 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// System is Proto.Actor's, for those who only pass it on.
+// System is an alias that lets packages pass the actor system along without importing Proto.Actor.
 type System = actor.ActorSystem
 
-// New returns an actor system that logs to logger from warnings on.
+// New returns an actor system that writes warnings and errors to logger.
 func New(logger *slog.Logger) *actor.ActorSystem {
 	quiet := slog.New(warnHandler{logger.Handler()})
 	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
 }
 
-// warnings is a Handler for what an operator should see.
+// warnHandler is a slog.Handler that drops records below warning level.
 type warnHandler struct{ slog.Handler }
 
 func (h warnHandler) Enabled(ctx context.Context, level slog.Level) bool {
@@ -33,8 +33,8 @@ func (h warnHandler) WithGroup(name string) slog.Handler {
 	return warnHandler{h.Handler.WithGroup(name)}
 }
 
-// StopFailed is the supervision of parents that begin a failed child's work anew
-// in another child: they learn of the failure by its Terminated.
+// StopFailed is a supervisor strategy that stops a failed child instead of restarting it. The parent receives a
+// Terminated message and can retry the work in a new child.
 type StopFailed struct{}
 
 // HandleFailure implements actor.SupervisorStrategy.
@@ -42,9 +42,9 @@ func (StopFailed) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 	supervisor.StopChildren(child)
 }
 
-// AlwaysRestart is the option for a top-level actor that the node cannot work without. Proto.Actor's default strategy
-// silently stops an actor that fails more than ten times in ten seconds, and the node would keep its lease and its
-// shards while nobody serves them.
+// AlwaysRestart returns the option for a top-level actor that the node cannot work without. Proto.Actor's default
+// strategy silently stops an actor that fails more than ten times in ten seconds, and the node would then keep its
+// lease and its shards without serving them.
 func AlwaysRestart() actor.PropsOption { return actor.WithGuardian(&alwaysRestart{}) }
 
 // failureLogInterval limits how often one actor's failures are logged, because clients may be able to provoke them.

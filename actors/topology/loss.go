@@ -1,11 +1,11 @@
 package topology
 
-// LossKind says how data was lost.
+// LossKind describes how data was lost.
 type LossKind uint8
 
-// The kinds of loss.
+// Kinds of data loss.
 const (
-	// LossEmptied means that shards restarted empty, because no copy of their data was left.
+	// LossEmptied means that shards restarted empty, because no replica of their data remained.
 	LossEmptied LossKind = iota
 	// LossStaleReplica means that a replica outside the in-sync set was promoted, because the primary's data was gone.
 	// The writes since the replica left that set are lost.
@@ -24,10 +24,10 @@ func (k LossKind) String() string {
 // Loss records that acknowledged writes were lost, or may have been. The catalog keeps it until an operator
 // acknowledges it.
 type Loss struct {
-	ID     uint64 // Losses are numbered from 1.
+	ID     uint64 // numbered from 1
 	Kind   LossKind
-	At     int64  // Unix milliseconds.
-	Node   string // The name of the node that had the data, or "" if the whole cluster was affected.
+	At     int64  // Unix milliseconds
+	Node   string // name of the node that held the data, or "" if the whole cluster was affected
 	Shards int
 	// Keys is the number of keys that emptied shards last reported. It may be out of date, and is 0 for other kinds.
 	Keys int64

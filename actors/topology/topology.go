@@ -5,49 +5,51 @@ import (
 	"sync/atomic"
 )
 
-// Number is a member's small number, from 1 on, which stays its own as long as it
-// is a member. 0 is nobody.
+// MemberNumber is a small integer that identifies a member for as long as it belongs to the cluster. Numbers start at
+// 1, and 0 means no member.
 type MemberNumber uint16
 
-// MaxMembers bounds the numbers.
+// MaxMembers is the largest MemberNumber.
 const MaxMembers = 1<<10 - 1
 
-// Process is the number of a member's process, from 1 on: another one at each start, and
-// nobody else's before MaxProcess others have started. 0 is none.
+// IncarnationID is the compact number that the catalog assigns to an incarnation, which is one run of a member's
+// process. IDs start at 1, and 0 means none. An ID is reused only after the counter has wrapped around at
+// MaxIncarnationID.
 type IncarnationID uint16
 
-// MaxProcess bounds the numbers of processes: identities of sagas have 14 bits for one.
+// MaxIncarnationID is the largest IncarnationID. Saga IDs reserve 14 bits for it.
 const MaxIncarnationID = 1<<14 - 1
 
-// DefaultCopies is how many processes are to have a shard's data where the setting `copies` was never set.
+// DefaultReplicationFactor is the default of the replication-factor setting, which counts the primary.
 const DefaultReplicationFactor = 2
 
-// DefaultReplaceAfter is for how many seconds a member that rests is waited for where the setting `replace-after` was never set.
+// DefaultReplaceAfter is the default of the replace-after setting: how many seconds the cluster waits for a member to
+// return from a graceful restart.
 const DefaultReplaceAfter = 60
 
-// DefaultRebalanceOps is by how many commands a second two members must differ before shards move for that, where the setting
-// `rebalance-min-ops` was never set. It is about a fifth of what a processor runs without pipelines.
+// DefaultRebalanceOps is the default of the rebalance-min-ops setting: the smallest difference in commands per second
+// between two members that causes shards to move. It is about a fifth of what one CPU handles without pipelining.
 const DefaultRebalanceOps = 20_000
 
-// MaxCopies is how many processes can have a shard's data at most, its owner's included.
+// MaxReplicationFactor is the maximum number of nodes that store a shard, including its primary.
 const MaxReplicationFactor = 5
 
-// Copy is a process that has all of another one's log, and so the data of its shards.
+// Replica identifies an incarnation that receives a primary's whole log, and therefore holds the data of its shards.
 type Replica struct {
 	Member        MemberNumber
 	IncarnationID IncarnationID
 }
 
-// State is what the catalog says of a member.
+// State is a member's state in the catalog.
 type State uint8
 
-// The states of a member.
+// Member states.
 const (
-	// Up: it renews its lease.
+	// Up means that the member is renewing its lease.
 	Up State = iota
-	// Leaving: up, and to be given no shards; those it has move away.
+	// Leaving means that the member is up, but accepts no shards and is moving its own to other members.
 	Leaving
-	// Down: its lease has run out. Its shards serve nobody until it is up again.
+	// Down means that the member's lease has expired. Its shards are unavailable until it returns or they fail over.
 	Down
 )
 
@@ -55,34 +57,34 @@ var stateNames = [...]string{"up", "leaving", "down"}
 
 func (s State) String() string { return stateNames[s] }
 
-// Member is a node of the cluster.
+// Member describes a node that belongs to the cluster.
 type Member struct {
 	Number MemberNumber
-	// ID is its identity, 40 hexadecimal digits, as CLUSTER MYID shows it.
+	// ID is the node ID that CLUSTER MYID returns: 40 hexadecimal digits.
 	ID   string
 	Name string
 	Zone string
-	// Host is the address that others, clients too, reach it at.
+	// Host is the address at which other nodes and clients reach the member.
 	Host string
-	// The ports of clients, gossip, control messages and streams of the data path.
+	// The ports for clients, gossip, control messages and peer connections.
 	ClientPort, GossipPort, ActorPort, PeerPort int
 	Endpoints
-	// Incarnation is another at each start of its process: what was in memory of
-	// the last one is gone.
+	// Incarnation changes every time the member's process starts. A new value means that the previous in-memory state
+	// is gone.
 	Incarnation uint64
-	// Process is the catalog's number for Incarnation.
+	// IncarnationID is the catalog's compact number for Incarnation.
 	IncarnationID IncarnationID
 	Capabilities
 	Status
-	// Copies are those of the log of its present process that are in sync: each has all that was ever called safe, but
-	// for Bare shards. Behind the last there are zero values.
+	// InSync is the in-sync replica set of the member's current incarnation, followed by zero values. Each replica
+	// holds every committed write, except possibly those of UnderReplicated shards.
 	InSync [MaxReplicationFactor - 1]Replica
-	// Stale lists the replicas that have left Copies and still have data, the most recent first, followed by zero
-	// values. They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
+	// Stale lists the replicas that have left InSync but still hold data, most recent first, followed by zero values.
+	// They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
 	Stale [MaxReplicationFactor - 1]Replica
 }
 
-// Endpoints is where clients find a member, besides its Host and ClientPort.
+// Endpoints holds a member's client-facing addresses other than Host and ClientPort.
 type Endpoints struct {
 	// SlotsPort is where clients find a node of a Redis Cluster; 0: it has no
 	// such port, and is one at ClientPort.
@@ -92,105 +94,111 @@ type Endpoints struct {
 	Announced   Announced
 }
 
-// Announced is what clients are told in place of a member's own address and ports, as behind Docker or NAT. Zero values
-// replace nothing.
+// Announced holds the address and ports that are reported to clients instead of the member's own, for example behind
+// Docker or NAT. A zero field overrides nothing.
 type Announced struct {
 	IP, Hostname                         string
 	ClientPort, ClusterModePort, TLSPort uint16
 }
 
-// Takes tells whether the member can be given shards.
+// AcceptsShards reports whether shards can be assigned to the member.
 func (m *Member) AcceptsShards() bool { return m.State == Up && !m.Witness }
 
-// Copied tells whether the process of another member has a copy of m's log that is in sync.
+// HasInSyncReplica reports whether the current incarnation of other is in m's in-sync replica set.
 func (m *Member) HasInSyncReplica(other *Member) bool {
 	return other.IncarnationID != 0 && slices.Contains(m.InSync[:], Replica{other.Number, other.IncarnationID})
 }
 
-// HasStaleReplica reports whether the process of another member is one of m's stale replicas.
+// HasStaleReplica reports whether the current incarnation of other is one of m's stale replicas.
 func (m *Member) HasStaleReplica(other *Member) bool {
 	return other.IncarnationID != 0 && slices.Contains(m.Stale[:], Replica{other.Number, other.IncarnationID})
 }
 
-// Standing is what the catalog says of a member, and since when.
+// Status is a member's lifecycle state in the catalog.
 type Status struct {
 	State State
-	// Resting: its process is ending or has ended, and another one comes soon, with the same disk. So others keep its place.
+	// Restarting is set during a graceful restart: the member is stopping or has stopped, and will soon return with the
+	// same disk. The cluster does not replace it in the meantime.
 	Restarting bool
-	Since      int64 // Unix milliseconds
-	// StoredAt is the member whose disk has all of the log of this one's process, though the process that got it has ended; 0: none.
+	Since      int64 // when State last changed, in Unix milliseconds
+	// DiskReplica is a member that has restarted since it was in sync, but whose disk still holds the whole log of this
+	// member's incarnation. It is 0 if there is none.
 	DiskReplica MemberNumber
-	// Rewind is the position at which the log of its process is to be cut off, as the cluster has lost its power; 0: nowhere.
+	// TruncateAt is the position at which the member must truncate its log after a cluster-wide power failure, or 0.
 	TruncateAt uint64
 }
 
-// Abilities are what a member's process can do.
+// Capabilities describes what a member's incarnation supports.
 type Capabilities struct {
-	// Commands are the numbers of those that it knows, a bit each.
+	// Commands is a bitmap of the command numbers that the member supports.
 	Commands string
-	// Disk is the number of the folder in which the data of its shards outlives it: a random one, so that an
-	// empty folder is told from it. 0: the data ends with the process.
+	// DiskID is the random ID of the directory that persists the member's shards, which distinguishes that directory
+	// from an empty one. It is 0 if the member keeps its data only in memory.
 	DiskID uint64
-	// Witness: it votes in the catalog, and never has shards or copies.
+	// Witness is set if the member votes in the catalog but never holds shards or replicas.
 	Witness bool
 }
 
-// Assignment says which member has a shard.
+// Assignment records which member is the primary of a shard, and where its data came from.
 type Assignment struct {
 	Primary MemberNumber
-	// Epoch grows with every change of the owner. Nobody serves the shard under
-	// an older one.
+	// Epoch increases whenever the primary or its incarnation changes. No node serves the shard under an older epoch.
 	Epoch uint64
-	// Since is the epoch at which the owner got the shard. It is less than Epoch if the owner's
-	// process has ended since then, and the data was on its disk.
+	// SinceEpoch is the first epoch of the shard's current data. It is less than Epoch if the data has since survived a
+	// restart or a failover.
 	SinceEpoch uint64
-	// Brought is the move that brought the shard's data at that time, 0: it began empty.
+	// SourceMoveID identifies the move or switchover that delivered the data at SinceEpoch. It is 0 if the shard
+	// started empty.
 	SourceMoveID uint64
-	// To is the member that the shard is moving to, 0: it is not moving.
+	// MoveTarget is the member that the shard is moving to, or 0 if it is not moving.
 	MoveTarget MemberNumber
-	// MoveID is the number of the move under way. Frames of an earlier one have another.
+	// MoveID identifies the move in progress, so that frames from an earlier move can be rejected.
 	MoveID uint64
-	// LostAt is when the shard last lost its data, as its owner's process ended, in Unix
-	// milliseconds; 0: never. LostKeys is about how many keys it had.
+	// LostAt is when the shard last lost its data because its primary stopped, in Unix milliseconds, or 0 if it never
+	// has. LostKeys is the approximate number of keys that it held.
 	LostAt, LostKeys int64
 	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
 	StaleEpoch uint64
-	// Taken is the process whose log the owner's process has a copy of, which has the shard's data; 0: it has the data in
-	// another way. Since and Brought are then those of the process that was taken over.
+	// PromotedFrom is the previous primary's incarnation if the shard arrived by failover or switchover, and 0
+	// otherwise. The data then comes from the new primary's replica of that incarnation's log. A failover leaves
+	// SinceEpoch and SourceMoveID unchanged.
 	PromotedFrom IncarnationID
-	// Bare tells that copies of the owner's log may lack the shard's data. It is true after the owner has taken it over,
-	// until they were given it.
+	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
+	// replicas have received it.
 	UnderReplicated bool
-	// Holders are the copies that have a Bare shard all the same, and zero values.
+	// SurvivingReplicas lists the replicas that hold the shard even though it is UnderReplicated. Unused elements are
+	// zero.
 	SurvivingReplicas [MaxReplicationFactor - 1]IncarnationID
-	// Lender is the member that has lent the shard for the time of its rest, 0: none has.
+	// PreferredPrimary is the member that handed the shard off for a graceful restart and will get it back, or 0.
 	PreferredPrimary MemberNumber
-	// Why is the placement.Reason of the move under way, or of the last one. 0: somebody has asked for it.
+	// MoveReason is the placement.Reason for the current or most recent move. It is 0 if an operator requested the
+	// move.
 	MoveReason uint8
 }
 
-// HandedOver tells whether the owner has the shard from another one that has stopped to serve it, and whose log it had a copy
-// of. Taken is that one's process then, which may run.
+// FromSwitchover reports whether the primary received the shard in this epoch by a switchover rather than a failover.
+// PromotedFrom may then still be running.
 func (a *Assignment) FromSwitchover() bool { return a.PromotedFrom != 0 && a.SinceEpoch == a.Epoch }
 
 // FromStaleReplica reports whether the primary was a stale replica until this epoch. Such a replica may lack the
 // shard entirely.
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
-// In tells whether the shard is in the copy of its owner's log that a process has.
+// ReplicatedOn reports whether the given in-sync replica of the primary holds the shard.
 func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
 	return !a.UnderReplicated || slices.Contains(a.SurvivingReplicas[:], replica)
 }
 
-// Kept is what a disk has of a shard.
+// StoredShard identifies the version of a shard that is stored on a disk.
 type StoredShard struct {
 	Shard int
-	// Epoch is the last one under which the shard had this data. It is 0 if Move brought the data, and
-	// the node did not hear that the move was committed.
+	// Epoch is the last epoch in which the stored data was current. It is 0 if the data arrived by the move MoveID and
+	// the node never learned that the move was committed.
 	Epoch, MoveID uint64
 }
 
-// IsIn tells whether the data that the owner's disk has is the shard's. No other node can have changed it since.
+// Matches reports whether k, found on the primary's disk, is the shard's current data. If so, no other node can have
+// changed the shard since.
 func (a *Assignment) Matches(k StoredShard) bool {
 	if k.Epoch == 0 {
 		return k.MoveID != 0 && k.MoveID == a.SourceMoveID
@@ -198,62 +206,61 @@ func (a *Assignment) Matches(k StoredShard) bool {
 	return a.SinceEpoch <= k.Epoch && k.Epoch <= a.Epoch
 }
 
-// Directory is one state of the catalog, as far as it is needed for routing. It is
-// not changed once it is made.
+// Topology is an immutable snapshot of the parts of the catalog that routing needs.
 type Topology struct {
 	*Slots
-	// Epoch grows with every change of the catalog.
+	// Epoch increases with every change to the catalog.
 	Epoch       uint64
 	ClusterID   string // 40 hexadecimal digits
-	ClusterName string // its name
-	// Self is this node's number.
+	ClusterName string
+	// Self is the local node's member number.
 	Self        MemberNumber
-	Members     []Member     // in the order of numbers
-	Assignments []Assignment // by shard
-	// Mixed tells that not all members know the same commands, as while a cluster is being
-	// upgraded.
+	Members     []Member     // sorted by number
+	Assignments []Assignment // indexed by shard
+	// MixedVersions is set if the members do not all support the same commands, as happens during a rolling upgrade.
 	MixedVersions bool
-	// LastProcess is the number that was given last to a member's process.
+	// LastIncarnationID is the most recently assigned IncarnationID.
 	LastIncarnationID IncarnationID
-	// Former are processes that have ended, and whose data and promises a member still has.
+	// PreviousIncarnations lists the ended incarnations whose data and prepare records a member still holds.
 	PreviousIncarnations []PreviousIncarnation
 	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
 	ReplicationFactor int
 	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
 	ClusterVersion uint32
-	// Takeovers are the last ones, the latest last.
+	// Failovers lists the most recent failovers, oldest first.
 	Failovers []Failover
-	// Losses are the losses of data that no operator has acknowledged, oldest first.
+	// Losses lists the data losses that no operator has acknowledged, oldest first.
 	Losses []Loss
-	// Leader is the member that leads the catalog's group, 0: not known.
+	// Leader is the catalog's Raft leader, or 0 if it is unknown.
 	Leader MemberNumber
-	// Voters are the members that vote in the catalog's group.
+	// Voters lists the catalog's Raft voters.
 	Voters []MemberNumber
 }
 
-// Takeover tells that a member has taken over the shards of another one.
+// Failover records that one member was promoted to primary for another member's shards.
 type Failover struct {
 	From, To           MemberNumber
 	At                 int64 // Unix milliseconds
-	UnresponsiveMillis int64 // for how many milliseconds nothing had been heard of From, 0: not known
+	UnresponsiveMillis int64 // how long From had been unresponsive, or 0 if unknown
 	Shards             int
 }
 
-// Former is a process that has ended, with the member that has its data: its own, which has come back with it, or one
-// that has taken over from it.
+// PreviousIncarnation maps an ended incarnation to the member that holds its data. That is either the same member,
+// restarted from its disk, or the member that was promoted in its place.
 type PreviousIncarnation struct {
 	IncarnationID IncarnationID
 	Member        MemberNumber
-	// As is 0 if the member's present process answers for it, as it has its data from the disk. Else the member answers for
-	// it apart, under this number, as it has taken it over.
+	// ResolvedAs is 0 if the member restarted from its disk, in which case its current incarnation resolves the ended
+	// incarnation's transactions. After a failover, the member resolves them separately from its own, under this ID.
 	ResolvedAs IncarnationID
-	// Log is the process whose log the member has its promises from, as it has taken that over; 0: from its own disk.
+	// SourceLog is the failed incarnation whose replicated log holds the prepare records, or 0 if they are on the
+	// member's own disk.
 	SourceLog IncarnationID
-	// Rewind is as in Standing.
+	// TruncateAt has the same meaning as Status.TruncateAt.
 	TruncateAt uint64
 }
 
-// Member returns the member with this number, nil if there is none.
+// Member returns the member with the given number, or nil if there is none.
 func (d *Topology) Member(n MemberNumber) *Member {
 	for i := range d.Members {
 		if d.Members[i].Number == n {
@@ -263,7 +270,7 @@ func (d *Topology) Member(n MemberNumber) *Member {
 	return nil
 }
 
-// ByID returns the member with this identity, nil if there is none.
+// ByID returns the member with the given node ID, or nil if there is none.
 func (d *Topology) ByID(id string) *Member {
 	for i := range d.Members {
 		if d.Members[i].ID == id {
@@ -273,7 +280,7 @@ func (d *Topology) ByID(id string) *Member {
 	return nil
 }
 
-// Lacks tells whether a member does not know the command with this number.
+// LacksCommand reports whether member n does not support the command with the given number.
 func (d *Topology) LacksCommand(n MemberNumber, command uint16) bool {
 	if !d.MixedVersions {
 		return false
@@ -287,7 +294,7 @@ func (m *Member) knowsCommand(command uint16) bool {
 	return at < len(m.Commands) && m.Commands[at]&(1<<(command%8)) != 0
 }
 
-// Of returns the member that a process is of, nil if it is gone or not known yet.
+// ByIncarnation returns the member whose current incarnation is p, or nil if p has ended or is not yet known.
 func (d *Topology) ByIncarnation(p IncarnationID) *Member {
 	for i := range d.Members {
 		if d.Members[i].IncarnationID == p && p != 0 {
@@ -297,9 +304,10 @@ func (d *Topology) ByIncarnation(p IncarnationID) *Member {
 	return nil
 }
 
-// Heir returns the member that answers for what a process has promised, and as which process it does: it runs there, or did, and the
-// member has its data from a disk and answers as its present process; or the member has taken it over, and answers for it apart. It is
-// nil if there is none, or the process is not known yet.
+// Successor returns the member that is responsible for the prepared transactions of incarnation p, and the ID under
+// which it resolves them. While p runs, that is p itself. After a restart from disk, it is the member's current
+// incarnation. After a failover, it is the promoted member, acting under a separate ID. The member is nil if there is
+// no successor or p is not yet known.
 func (d *Topology) Successor(p IncarnationID) (m *Member, as IncarnationID) {
 	if m := d.ByIncarnation(p); m != nil {
 		return m, p
@@ -315,11 +323,11 @@ func (d *Topology) Successor(p IncarnationID) (m *Member, as IncarnationID) {
 	return nil, 0
 }
 
-// Survives tells whether a process that is up has all of a member's data. If the member is down, its shards are about to be
-// taken over.
+// CanFailOver reports whether a live replica holds all of member n's data. If so and n is down, its shards are about to
+// fail over.
 func (d *Topology) CanFailOver(n MemberNumber) bool { return len(d.InSyncReplicas(n)) > 0 }
 
-// InSync returns the other members that have all of a member's data, and are up.
+// InSyncReplicas returns the replicas of member n that are not down and hold all of its data.
 func (d *Topology) InSyncReplicas(n MemberNumber) (all []*Member) {
 	m := d.Member(n)
 	if m == nil || m.InSync[0].Member == 0 {
@@ -334,7 +342,8 @@ func (d *Topology) InSyncReplicas(n MemberNumber) (all []*Member) {
 	return all
 }
 
-// Spare returns how many members can be lost at least without any data: so many have copies of each shard, besides its owner.
+// FaultTolerance returns how many members can fail without data loss, which is the smallest number of in-sync replicas
+// that any primary has.
 func (d *Topology) FaultTolerance() int {
 	least := MaxReplicationFactor - 1
 	for i := range d.Members {
@@ -346,15 +355,15 @@ func (d *Topology) FaultTolerance() int {
 	return least
 }
 
-// Gone tells whether a process has ended, though its data may not be lost: see Heir. One of which this
-// directory does not know yet has not.
+// IncarnationEnded reports whether incarnation p has ended. Its data may have survived; see Successor. The result is
+// false for an incarnation that is newer than this topology.
 func (d *Topology) IncarnationEnded(p IncarnationID) bool {
-	const half = (MaxIncarnationID + 1) / 2 // numbers are used again, but not soon
+	const half = (MaxIncarnationID + 1) / 2 // IDs wrap around, so compare them modulo the range.
 	since := (p - d.LastIncarnationID) & MaxIncarnationID
 	return d.ByIncarnation(p) == nil && (since == 0 || since >= half)
 }
 
-// Layout returns a number that grows whenever a shard gets another owner, or its owner another process.
+// LayoutVersion returns a number that increases whenever a shard's primary changes or restarts.
 func (d *Topology) LayoutVersion() (sum uint64) {
 	for i := range d.Assignments {
 		sum += d.Assignments[i].Epoch
@@ -362,13 +371,13 @@ func (d *Topology) LayoutVersion() (sum uint64) {
 	return sum
 }
 
-// Me returns this node as a member, nil before it is one.
+// LocalMember returns the local node's member record, or nil if the node has not joined yet.
 func (d *Topology) LocalMember() *Member { return d.Member(d.Self) }
 
-// Mine tells whether this node owns the shard.
+// IsLocal reports whether the local node is the shard's primary.
 func (d *Topology) IsLocal(shard int) bool { return d.Assignments[shard].Primary == d.Self }
 
-// Single returns the directory of a node that is alone: it owns all shards.
+// SingleNode returns the topology of a standalone node that is the primary of every shard.
 func SingleNode(slots *Slots) *Topology {
 	d := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}}, Assignments: make([]Assignment, slots.Shards())}
 	for i := range d.Assignments {
@@ -377,24 +386,23 @@ func SingleNode(slots *Slots) *Topology {
 	return d
 }
 
-// Store holds a node's newest Directory. Its methods may be called from any
-// goroutine.
+// Store holds a node's latest Topology. It is safe for concurrent use.
 type Store struct{ current atomic.Pointer[Topology] }
 
-// NewStore returns a store that holds d.
+// NewStore returns a Store that holds d.
 func NewStore(d *Topology) *Store {
 	s := &Store{}
 	s.current.Store(d)
 	return s
 }
 
-// Load returns the newest directory.
+// Load returns the latest topology.
 func (s *Store) Load() *Topology { return s.current.Load() }
 
-// Reset takes d whatever its epoch: the node begins with it.
+// Reset stores d regardless of its epoch. A node uses it to install its initial topology.
 func (s *Store) Reset(d *Topology) { s.current.Store(d) }
 
-// Advance takes d if it is newer than what the store holds, and tells whether.
+// Advance stores d if it is newer than the current topology, and reports whether it did.
 func (s *Store) Advance(d *Topology) bool {
 	for {
 		old := s.current.Load()

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Every slot has one shard; the shards' ranges are contiguous, equal, and cover all.
+// TestEvenSlots verifies that the shards' slot ranges are contiguous and of nearly equal size, and cover every slot
+// once.
 func TestEvenSlots(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 7, 16, 1000, 1024, SlotCount - 1, SlotCount} {
 		s := EvenSlots(n)
@@ -16,22 +17,22 @@ func TestEvenSlots(t *testing.T) {
 		for i := range n {
 			first, count := SlotRange(i, n)
 			if first != next || count < SlotCount/n || count > SlotCount/n+1 {
-				t.Fatalf("shard %d of %d has %d slots from %d on, want them from %d on", i, n, count, first, next)
+				t.Fatalf("shard %d of %d has %d slots starting at %d, want start %d", i, n, count, first, next)
 			}
 			for slot := first; slot < first+count; slot++ {
 				if got := s.Shard(uint16(slot)); got != i {
-					t.Fatalf("slot %d is shard %d's of %d, want %d", slot, got, n, i)
+					t.Fatalf("slot %d maps to shard %d of %d, want %d", slot, got, n, i)
 				}
 			}
 			next += count
 		}
 		if next != SlotCount {
-			t.Errorf("%d shards have %d slots", n, next)
+			t.Errorf("%d shards cover only %d slots", n, next)
 		}
 	}
-	// A number that is no slot finds a shard all the same, and panics nowhere.
+	// An out-of-range slot maps to a shard instead of panicking.
 	if got := EvenSlots(16).Shard(SlotCount + 5); got != EvenSlots(16).Shard(5) {
-		t.Errorf("slot 16389 is shard %d's", got)
+		t.Errorf("slot 16389 maps to shard %d", got)
 	}
 }
 
@@ -43,24 +44,24 @@ func TestMembers(t *testing.T) {
 	}
 	for _, m := range d.Members {
 		if got := d.Member(m.Number); got == nil || got.ID != m.ID {
-			t.Errorf("number %d is %v", m.Number, got)
+			t.Errorf("Member(%d) = %v", m.Number, got)
 		}
 		if got := d.ByID(m.ID); got == nil || got.Number != m.Number {
 			t.Errorf("id %s is %v", m.ID, got)
 		}
 	}
 	if d.Member(0) != nil || d.Member(1) != nil || d.ByID("") != nil || d.ByID("d") != nil {
-		t.Error("strangers are members")
+		t.Error("lookup of an unknown member succeeded")
 	}
 	if d.LocalMember().ID != "a" || !d.IsLocal(0) || d.IsLocal(1) {
-		t.Errorf("this node is %v and has shard 0: %v, 1: %v", d.LocalMember(), d.IsLocal(0), d.IsLocal(1))
+		t.Errorf("LocalMember() = %v, IsLocal(0) = %v, IsLocal(1) = %v", d.LocalMember(), d.IsLocal(0), d.IsLocal(1))
 	}
 	if (&Topology{Self: 3}).LocalMember() != nil {
-		t.Error("a node that is no member is one")
+		t.Error("LocalMember() is not nil for a non-member")
 	}
 }
 
-// TestSurvives: a member's data is at another one while a process that is up has a copy of all of it.
+// TestCanFailOver verifies that a member can fail over only while a live replica holds all of its shards.
 func TestCanFailOver(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -69,11 +70,11 @@ func TestCanFailOver(t *testing.T) {
 	}{
 		{"a copy", func(*Topology) {}, true},
 		{"none", func(d *Topology) { d.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
-		{"its process is another one by now", func(d *Topology) { d.Members[1].IncarnationID = 9 }, false},
-		{"it is down", func(d *Topology) { d.Members[1].State = Down }, false},
-		{"it leaves", func(d *Topology) { d.Members[1].State = Leaving }, true},
-		{"it lacks a shard", func(d *Topology) { d.Assignments[1].UnderReplicated = true }, false},
-		{"a copy of the other one lacks a shard", func(d *Topology) { d.Assignments[0].UnderReplicated = true }, true},
+		{"replica has restarted", func(d *Topology) { d.Members[1].IncarnationID = 9 }, false},
+		{"replica is down", func(d *Topology) { d.Members[1].State = Down }, false},
+		{"replica is leaving", func(d *Topology) { d.Members[1].State = Leaving }, true},
+		{"replica lacks a shard", func(d *Topology) { d.Assignments[1].UnderReplicated = true }, false},
+		{"another member's shard is under-replicated", func(d *Topology) { d.Assignments[0].UnderReplicated = true }, true},
 	} {
 		d := &Topology{
 			Slots: EvenSlots(2), Members: []Member{{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5}},
@@ -85,10 +86,10 @@ func TestCanFailOver(t *testing.T) {
 			t.Errorf("%s: %v", c.name, got)
 		}
 		if d.FaultTolerance() != 0 {
-			t.Errorf("%s: nobody has a copy of 2's", c.name)
+			t.Errorf("%s: FaultTolerance() is not 0, but member 2 has no replica", c.name)
 		}
 		if d.Assignments[0].Primary = 1; c.name == "a copy" && d.FaultTolerance() != 1 {
-			t.Errorf("%d can be lost, not one", d.FaultTolerance())
+			t.Errorf("FaultTolerance() = %d, want 1", d.FaultTolerance())
 		}
 	}
 }
@@ -96,7 +97,7 @@ func TestCanFailOver(t *testing.T) {
 func TestSingleNode(t *testing.T) {
 	d := SingleNode(EvenSlots(5))
 	if d.LocalMember() == nil || len(d.Assignments) != 5 || d.ClusterID != "" {
-		t.Errorf("alone: %+v", d)
+		t.Errorf("single-node topology: %+v", d)
 	}
 	for i := range d.Assignments {
 		if !d.IsLocal(i) || d.Assignments[i].Epoch == 0 {
@@ -113,11 +114,11 @@ func TestStatesHaveNames(t *testing.T) {
 	}
 }
 
-// A store never goes back, whoever brings directories in whatever order.
+// TestStoreAdvances verifies that a Store's epoch never decreases, whatever the order of concurrent updates.
 func TestStoreAdvances(t *testing.T) {
 	var empty Store
 	if empty.Load() != nil || !empty.Advance(&Topology{}) {
-		t.Error("an empty store takes nothing")
+		t.Error("an empty store rejected its first topology")
 	}
 	s := NewStore(&Topology{Epoch: 5})
 	for _, c := range []struct {
@@ -125,11 +126,11 @@ func TestStoreAdvances(t *testing.T) {
 		taken bool
 	}{{4, false}, {5, false}, {6, true}, {6, false}, {9, true}, {8, false}} {
 		if got := s.Advance(&Topology{Epoch: c.epoch}); got != c.taken {
-			t.Errorf("epoch %d is taken: %v", c.epoch, got)
+			t.Errorf("Advance(epoch %d) = %v", c.epoch, got)
 		}
 	}
 	if got := s.Load().Epoch; got != 9 {
-		t.Errorf("it holds epoch %d", got)
+		t.Errorf("store holds epoch %d, want 9", got)
 	}
 	const writers, each = 4, 500
 	var writing sync.WaitGroup
@@ -142,7 +143,7 @@ func TestStoreAdvances(t *testing.T) {
 					taken[w]++
 				}
 				if now := s.Load().Epoch; now < last || now < uint64(10+i*writers+w) {
-					t.Errorf("epoch %d after %d and %d", now, last, 10+i*writers+w)
+					t.Errorf("read epoch %d after reading %d and storing %d", now, last, 10+i*writers+w)
 				} else {
 					last = now
 				}
@@ -151,9 +152,9 @@ func TestStoreAdvances(t *testing.T) {
 	}
 	writing.Wait()
 	if got, want := s.Load().Epoch, uint64(10+(each-1)*writers+writers-1); got != want {
-		t.Errorf("it holds epoch %d, want %d", got, want)
+		t.Errorf("store holds epoch %d, want %d", got, want)
 	}
 	if taken[writers-1] == 0 {
-		t.Error("nothing was taken")
+		t.Error("no update was accepted")
 	}
 }

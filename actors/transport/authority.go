@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// authorityLife and certificateLife are how long what is made here is valid.
+	// authorityLifetime and certificateLifetime are the validity periods of generated certificates.
 	authorityLifetime   = 10 * 365 * 24 * time.Hour
 	certificateLifetime = 2 * 365 * 24 * time.Hour
-	// clockSlack is how far the clocks of machines may be behind the maker's.
+	// maxClockSkew is how far certificates are backdated, to allow for machines whose clocks are behind the issuer's.
 	maxClockSkew = time.Hour
 )
 
-// Pair is a certificate and its key, both PEM.
+// KeyPair is a certificate and its private key, both PEM-encoded.
 type KeyPair struct{ Cert, Key []byte }
 
-// MakeAuthority makes a certificate authority for one cluster.
+// NewAuthority generates a self-signed certificate authority for one cluster.
 func NewAuthority(name string) (KeyPair, error) {
 	return issue(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
@@ -38,15 +38,15 @@ func NewAuthority(name string) (KeyPair, error) {
 	}, nil)
 }
 
-// MakeCertificate makes the certificate of a node that is reached at hosts, names
-// and addresses. The node presents it to whom it connects to as well.
+// NewCertificate issues a certificate for a node that is reachable at hosts, which may be DNS names or IP addresses.
+// The certificate is valid for both server and client authentication.
 func NewCertificate(authority KeyPair, hosts ...string) (KeyPair, error) {
 	if len(hosts) == 0 {
-		return KeyPair{}, errors.New("certificate: no host to name in it")
+		return KeyPair{}, errors.New("certificate: at least one host is required")
 	}
 	parent, err := tls.X509KeyPair(authority.Cert, authority.Key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: authority: %w", err)
+		return KeyPair{}, fmt.Errorf("certificate: load CA: %w", err)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: hosts[0]},
@@ -65,8 +65,8 @@ func NewCertificate(authority KeyPair, hosts ...string) (KeyPair, error) {
 	return issue(template, &parent)
 }
 
-// issue completes the template with a new key and signs it, by itself without a
-// parent.
+// issue generates a key and signs a certificate for it based on template. If parent is nil, the certificate is
+// self-signed.
 func issue(template *x509.Certificate, parent *tls.Certificate) (KeyPair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -79,7 +79,7 @@ func issue(template *x509.Certificate, parent *tls.Certificate) (KeyPair, error)
 	signer, signKey := template, any(key)
 	if parent != nil {
 		if !parent.Leaf.IsCA {
-			return KeyPair{}, errors.New("certificate: that is no authority's")
+			return KeyPair{}, errors.New("certificate: issuer is not a CA")
 		}
 		signer, signKey = parent.Leaf, parent.PrivateKey
 		if template.NotAfter.After(signer.NotAfter) {

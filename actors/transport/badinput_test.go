@@ -29,7 +29,7 @@ func connect(ctx context.Context, addr string) (net.Conn, error) {
 	return c, auth.Secret{}.Connect(ctx, c, auth.Control, addr)
 }
 
-// throw authenticates, writes bytes to a port and reads until the other side is through with them.
+// sendRaw authenticates to a port, writes b, and reads until the other side closes the connection.
 func sendRaw(t testing.TB, addr string, b []byte) {
 	t.Helper()
 	c, err := connect(t.Context(), addr)
@@ -51,7 +51,7 @@ func sendRawOn(c net.Conn, b []byte) {
 	_, _ = io.Copy(io.Discard, c)
 }
 
-// unharmed checks that a node has not panicked and still serves its peers.
+// checkHealthy checks that a node has not panicked and still serves its peers.
 func checkHealthy(t testing.TB, n, peer *node) {
 	t.Helper()
 	peer.echo(t, n.Addr())
@@ -60,14 +60,14 @@ func checkHealthy(t testing.TB, n, peer *node) {
 		t.Errorf("%d panics: %s", n.Panics(), n.log)
 	}
 	if strings.Contains(n.log.String(), "Endpoint") {
-		t.Errorf("Proto.Actor logs what strangers do: %s", n.log)
+		t.Errorf("Proto.Actor logged the invalid input: %s", n.log)
 	}
-	lines := strings.Count(n.log.String(), "refused on the port")
+	lines := strings.Count(n.log.String(), "input refused on control port")
 	if n.Refused() > 0 && lines == 0 {
-		t.Error("refusals are not logged")
+		t.Error("refusals were not logged")
 	}
 	if seconds := int(time.Since(n.startedAt)/time.Second) + 1; lines > seconds {
-		t.Errorf("%d lines in the log within %d seconds", lines, seconds)
+		t.Errorf("%d log lines in %d seconds", lines, seconds)
 	}
 }
 
@@ -89,12 +89,11 @@ func TestRandomBytes(t *testing.T) {
 		}
 		sendRaw(t, b.Addr(), junk)
 	}
-	eventually(t, "all of it is counted", func() bool { return b.Refused() >= count })
+	eventually(t, "all input is counted as refused", func() bool { return b.Refused() >= count })
 	checkHealthy(t, b, a)
 }
 
-// TestRecordedBytes plays what a peer has sent to the port again: whole, cut, and
-// with wrong bytes in it.
+// TestRecordedBytes replays a peer's traffic intact, truncated and corrupted.
 func TestRecordedBytes(t *testing.T) {
 	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
 	p := newProxy(t, b.Addr())
@@ -113,14 +112,14 @@ func TestRecordedBytes(t *testing.T) {
 		if _, err := again.Write(recorded); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "copies are refused", func() bool { return b.Refused() >= 5*(i+1) })
+		eventually(t, "duplicates are refused", func() bool { return b.Refused() >= 5*(i+1) })
 		again.Close()
 	}
 	for cut := 1; cut < len(recorded); cut += 7 {
 		sendRaw(t, b.Addr(), recorded[:cut])
 	}
 	if len(b.notes) != 0 {
-		t.Errorf("%d copies were let in", len(b.notes))
+		t.Errorf("%d duplicates were delivered", len(b.notes))
 	}
 	checkHealthy(t, b, a)
 	random := rand.New(rand.NewPCG(7, 8))
@@ -131,10 +130,10 @@ func TestRecordedBytes(t *testing.T) {
 		}
 		sendRaw(t, b.Addr(), wrong)
 	}
-	checkHealthy(t, b, c) // not a: who is trusted can spoil its sequences
+	checkHealthy(t, b, c) // Use c, because the corrupted replays may have advanced a's sequence numbers.
 }
 
-// hostile is a connection that speaks Proto.Actor's protocol as it likes.
+// hostile opens a stream on which the test can send arbitrary Proto.Actor messages.
 func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(connect),
@@ -156,7 +155,7 @@ func connectRequest() *remote.RemoteMessage {
 		ConnectionType: &remote.ConnectRequest_ServerConnection{ServerConnection: &remote.ServerConnection{SystemId: "x", Address: "x:1"}}}}}
 }
 
-// batch is a good batch of one good envelope; change may change that.
+// batch returns a valid batch with one envelope, after applying change to it.
 func batch(t testing.TB, e *troupev1.Envelope, change func(*remote.MessageBatch)) *remote.RemoteMessage {
 	data, err := proto.Marshal(e)
 	if err != nil {
@@ -180,7 +179,7 @@ func envelope() *troupev1.Envelope {
 		Sequence: sequences.Add(1), Payload: []byte("x")}
 }
 
-// TestWrongBatches sends batches that Proto.Actor itself would carry out, or die of.
+// TestInvalidBatches sends batches that Proto.Actor would otherwise execute or crash on.
 func TestInvalidBatches(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	shard, err := b.system.Root.SpawnNamed(actor.PropsFromFunc(func(c actor.Context) {
@@ -193,26 +192,26 @@ func TestInvalidBatches(t *testing.T) {
 	}
 	wrong := map[string]func(*remote.MessageBatch){
 		"another actor":             func(b *remote.MessageBatch) { b.Targets[0].Id = "shard-1" },
-		"the spawner":               func(b *remote.MessageBatch) { b.Targets[0].Id = "activator" },
+		"the activator":             func(b *remote.MessageBatch) { b.Targets[0].Id = "activator" },
 		"no target":                 func(b *remote.MessageBatch) { b.Targets = nil },
 		"two targets":               func(b *remote.MessageBatch) { b.Targets = append(b.Targets, b.Targets[0]) },
-		"a target that is not":      func(b *remote.MessageBatch) { b.Envelopes[0].Target = 9 },
-		"a target below zero":       func(b *remote.MessageBatch) { b.Envelopes[0].Target = -1 },
+		"target index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Target = 9 },
+		"negative target index":     func(b *remote.MessageBatch) { b.Envelopes[0].Target = -1 },
 		"a request's target":        func(b *remote.MessageBatch) { b.Envelopes[0].TargetRequestId = 1 },
-		"a type that is not":        func(b *remote.MessageBatch) { b.Envelopes[0].TypeId = 5 },
+		"type index out of range":   func(b *remote.MessageBatch) { b.Envelopes[0].TypeId = 5 },
 		"an unknown type":           func(b *remote.MessageBatch) { b.TypeNames[0] = "no.Such" },
 		"a stop":                    func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Stop" },
 		"a poison pill":             func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.PoisonPill" },
 		"a watch":                   func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Watch" },
 		"no type":                   func(b *remote.MessageBatch) { b.TypeNames = nil },
 		"another serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 1 },
-		"a serializer that is not":  func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 99 },
-		"a sender that is not":      func(b *remote.MessageBatch) { b.Envelopes[0].Sender = 3 },
+		"unknown serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 99 },
+		"sender index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Sender = 3 },
 		"a sender":                  func(b *remote.MessageBatch) { b.Senders = []*actor.PID{{Address: "x:1", Id: "x"}} },
 		"a header":                  func(b *remote.MessageBatch) { b.Envelopes[0].MessageHeader = &remote.MessageHeader{} },
-		"no envelope in the bytes":  func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0xff, 0xff} },
-		"text that is none":         func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0x0a, 1, 0xff} },
-		"a frame that is too large": func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = make([]byte, maxFrame+1) },
+		"malformed envelope":        func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0xff, 0xff} },
+		"invalid UTF-8":             func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0x0a, 1, 0xff} },
+		"oversized frame":           func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = make([]byte, maxFrame+1) },
 	}
 	for name, change := range wrong {
 		before := b.Refused()
@@ -223,7 +222,7 @@ func TestInvalidBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := stream.Recv(); err == nil {
-			t.Errorf("%s: the stream goes on", name)
+			t.Errorf("%s: the stream was not closed", name)
 		}
 		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 	}
@@ -231,20 +230,20 @@ func TestInvalidBatches(t *testing.T) {
 		t.Errorf("the other actor: %v, %v", got, err)
 	}
 	if len(b.notes) != 0 {
-		t.Errorf("%d messages were let in", len(b.notes))
+		t.Errorf("%d messages were delivered", len(b.notes))
 	}
 	checkHealthy(t, b, a)
 }
 
-// TestWrongStreams: before and beside the greeting nothing is read, and there are no
-// other methods.
+// TestInvalidStreams verifies that a stream must start with exactly one connect request, and that no other gRPC methods
+// are served.
 func TestInvalidStreams(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	for name, messages := range map[string][]*remote.RemoteMessage{
-		"no greeting":   {batch(t, envelope(), nil)},
-		"two greetings": {connectRequest(), connectRequest()},
-		"a farewell":    {connectRequest(), {MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
-		"nothing":       {{}},
+		"no connect request":   {batch(t, envelope(), nil)},
+		"two connect requests": {connectRequest(), connectRequest()},
+		"a farewell":           {connectRequest(), {MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
+		"nothing":              {{}},
 		"a client's greeting": {{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
 			ConnectionType: &remote.ConnectRequest_ClientConnection{ClientConnection: &remote.ClientConnection{}}}}}},
 	} {
@@ -262,10 +261,10 @@ func TestInvalidStreams(t *testing.T) {
 	before := b.Refused()
 	client, _ := hostile(t, b.Addr())
 	if _, err := client.ListProcesses(testContext(t), &remote.ListProcessesRequest{}); err == nil {
-		t.Error("processes are listed")
+		t.Error("ListProcesses succeeded")
 	}
 	if _, err := client.GetProcessDiagnostics(testContext(t), &remote.GetProcessDiagnosticsRequest{}); err == nil {
-		t.Error("a process is shown")
+		t.Error("GetProcessDiagnostics succeeded")
 	}
 	conn, err := grpc.NewClient(b.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -273,15 +272,16 @@ func TestInvalidStreams(t *testing.T) {
 	}
 	defer conn.Close()
 	if conn.Invoke(testContext(t), "/no.Such/Method", &remote.DisconnectRequest{}, &remote.DisconnectRequest{}) == nil {
-		t.Error("an unknown method is served")
+		t.Error("an unknown method succeeded")
 	}
 	if b.Refused() < before+3 {
-		t.Errorf("%d refused, %d before three wrong methods", b.Refused(), before)
+		t.Errorf("Refused() = %d, want at least %d + 3", b.Refused(), before)
 	}
 	checkHealthy(t, b, a)
 }
 
-// TestWrongEnvelopes: what is well packed but wrong is refused; the stream goes on.
+// TestInvalidEnvelopes verifies that well-formed envelopes with invalid contents are refused without closing the
+// stream.
 func TestInvalidEnvelopes(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	_, stream := hostile(t, b.Addr())
@@ -295,19 +295,19 @@ func TestInvalidEnvelopes(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrong := map[string]func(*troupev1.Envelope){
-		"another cluster":     func(e *troupev1.Envelope) { e.ClusterId = "two" },
-		"no cluster":          func(e *troupev1.Envelope) { e.ClusterId = "" },
-		"an endless cluster":  func(e *troupev1.Envelope) { e.ClusterId = strings.Repeat("c", 1000) },
-		"nobody":              func(e *troupev1.Envelope) { e.FromId = "" },
-		"an endless name":     func(e *troupev1.Envelope) { e.FromId = strings.Repeat("x", 1000) },
-		"from nowhere":        func(e *troupev1.Envelope) { e.FromAddress = "" },
-		"from a strange port": func(e *troupev1.Envelope) { e.FromAddress = "host:http" },
-		"an unknown kind":     func(e *troupev1.Envelope) { e.Kind = 77 },
-		"an unknown request":  func(e *troupev1.Envelope) { e.Kind, e.Correlation = 77, 1 },
-		"a reply to nothing":  func(e *troupev1.Envelope) { e.Reply = true },
-		"a copy":              func(e *troupev1.Envelope) { e.Sequence = 1 },
-		"an endless error":    func(e *troupev1.Envelope) { e.Error = strings.Repeat("e", 5000) },
-		"a large payload":     func(e *troupev1.Envelope) { e.Payload = make([]byte, MaxPayload+1) },
+		"another cluster":                func(e *troupev1.Envelope) { e.ClusterId = "two" },
+		"no cluster":                     func(e *troupev1.Envelope) { e.ClusterId = "" },
+		"oversized cluster ID":           func(e *troupev1.Envelope) { e.ClusterId = strings.Repeat("c", 1000) },
+		"nobody":                         func(e *troupev1.Envelope) { e.FromId = "" },
+		"oversized node ID":              func(e *troupev1.Envelope) { e.FromId = strings.Repeat("x", 1000) },
+		"no sender address":              func(e *troupev1.Envelope) { e.FromAddress = "" },
+		"invalid sender port":            func(e *troupev1.Envelope) { e.FromAddress = "host:http" },
+		"unknown message kind":           func(e *troupev1.Envelope) { e.Kind = 77 },
+		"unknown request kind":           func(e *troupev1.Envelope) { e.Kind, e.Correlation = 77, 1 },
+		"reply without a correlation ID": func(e *troupev1.Envelope) { e.Reply = true },
+		"a copy":                         func(e *troupev1.Envelope) { e.Sequence = 1 },
+		"oversized error":                func(e *troupev1.Envelope) { e.Error = strings.Repeat("e", 5000) },
+		"oversized payload":              func(e *troupev1.Envelope) { e.Payload = make([]byte, MaxPayload+1) },
 	}
 	first := envelope()
 	first.Sequence = 1
@@ -322,24 +322,23 @@ func TestInvalidEnvelopes(t *testing.T) {
 	}
 	late := envelope()
 	late.Reply, late.Correlation = true, 12345
-	send(late) // an answer that nobody waits for any more is no offence
+	send(late) // A late response is not counted as refused.
 	send(envelope())
 	b.note(t)
 	if b.Refused() != uint64(len(wrong)) || len(b.notes) != 0 {
-		t.Errorf("%d refused, %d let in", b.Refused(), len(b.notes))
+		t.Errorf("%d refused, %d delivered", b.Refused(), len(b.notes))
 	}
 	checkHealthy(t, b, a)
 }
 
-// TestWrongPeers: a node that connects to what is no node, or speaks nonsense, fails
-// at once and can say why.
+// TestInvalidPeers verifies that a request to something that is not a node fails with an error instead of timing out.
 func TestInvalidPeers(t *testing.T) {
 	a := start(t, "a", nil)
 	for name, serve := range map[string]func(net.Conn){
-		"it closes":         func(c net.Conn) {},
-		"it is a Redis":     func(c net.Conn) { _, _ = c.Write([]byte("-ERR unknown command\r\n")) },
-		"it closes late":    func(c net.Conn) { _, _ = c.Read(make([]byte, 100)) },
-		"it repeats what I": func(c net.Conn) { _, _ = io.CopyN(c, c, 100) },
+		"closes immediately":   func(c net.Conn) {},
+		"Redis server":         func(c net.Conn) { _, _ = c.Write([]byte("-ERR unknown command\r\n")) },
+		"closes after reading": func(c net.Conn) { _, _ = c.Read(make([]byte, 100)) },
+		"echo server":          func(c net.Conn) { _, _ = io.CopyN(c, c, 100) },
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -364,12 +363,12 @@ func TestInvalidPeers(t *testing.T) {
 	}
 }
 
-// TestTooManyConnections: above the limit connections are closed, and there is room
-// again when some end.
+// TestTooManyConnections verifies that connections beyond the limit are closed, and that new ones are accepted once
+// others end.
 func TestTooManyConnections(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.echo(t, b.Addr())
-	eventually(t, "the handshake is over", func() bool { return b.guard.open.Load() == 1 })
+	eventually(t, "the handshake has finished", func() bool { return b.guard.open.Load() == 1 })
 	b.guard.mu.Lock()
 	b.guard.limit = 4
 	b.guard.mu.Unlock()
@@ -382,12 +381,12 @@ func TestTooManyConnections(t *testing.T) {
 		defer c.Close()
 		open = append(open, c)
 	}
-	eventually(t, "three are refused", func() bool { return b.Refused() == 3 })
+	eventually(t, "three connections are refused", func() bool { return b.Refused() == 3 })
 	a.echo(t, b.Addr())
 	for _, c := range open {
 		c.Close()
 	}
-	eventually(t, "there is room", func() bool {
+	eventually(t, "the pending handshakes have ended", func() bool {
 		b.guard.mu.Lock()
 		defer b.guard.mu.Unlock()
 		return len(b.guard.handshaking) == 0

@@ -13,20 +13,20 @@ import (
 
 var (
 	errMalformed    = errors.New("malformed")
-	errWrongCluster = errors.New("of another cluster")
-	errUnknownKind  = errors.New("of an unknown kind")
+	errWrongCluster = errors.New("wrong cluster")
+	errUnknownKind  = errors.New("unknown message kind")
 )
 
-// handlers has the handlers of messages, by kind.
+// handlers maps message kinds to their handlers.
 type handlers struct {
 	mu       sync.RWMutex
 	messages map[Kind]func(From, []byte)
 	requests map[Kind]requestHandler
 }
 
-// Handle sets the handler for messages of a kind. All handlers run on one goroutine, and get each peer's
-// messages in the order of their sending. They must be quick and must not block. A handler may keep the
-// payload.
+// Handle registers the handler for one-way messages of the given kind. All such handlers run on one goroutine, so they
+// must be fast and must not block. Each peer's messages arrive in the order in which they were sent. The handler may
+// retain the payload.
 func (t *Transport) Handle(kind Kind, handler func(from From, payload []byte)) {
 	t.handlers.mu.Lock()
 	defer t.handlers.mu.Unlock()
@@ -36,8 +36,7 @@ func (t *Transport) Handle(kind Kind, handler func(from From, payload []byte)) {
 	t.handlers.messages[kind] = handler
 }
 
-// inbox counts the messages that wait for the control actor. It implements
-// actor.MailboxMiddleware.
+// inbox counts the messages that are queued for the control actor. It implements actor.MailboxMiddleware.
 type inbox struct{ waiting atomic.Int64 }
 
 func (i *inbox) MailboxStarted()     {}
@@ -46,7 +45,7 @@ func (i *inbox) MessageReceived(any) { i.waiting.Add(-1) }
 func (i *inbox) MailboxEmpty()       {}
 func (i *inbox) full() bool          { return i.waiting.Load() >= MaxInbox }
 
-// receive is the control actor.
+// receive is the control actor's message handler.
 func (t *Transport) receive(ctx actor.Context) {
 	e, ok := ctx.Message().(*troupev1.Envelope)
 	if !ok {
@@ -70,7 +69,7 @@ func (t *Transport) receive(ctx actor.Context) {
 	}
 }
 
-// admit tells why a message is refused.
+// admit returns an error if the message is malformed, from another cluster or a duplicate.
 func (t *Transport) admit(e *troupev1.Envelope) error {
 	if e.FromId == "" || len(e.FromId) > maxName || len(e.ClusterId) > maxName || len(e.Payload) > MaxPayload ||
 		len(e.Error) > maxErrorText || e.Reply && e.Correlation == 0 {
@@ -82,7 +81,7 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 	if own := t.config.ClusterID(); own != "" && own != e.ClusterId {
 		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
 		if !exempt {
-			err := fmt.Errorf("%w: this node is of cluster %s, %s of %q", errWrongCluster, own, e.FromId, e.ClusterId)
+			err := fmt.Errorf("%w: this node belongs to cluster %s, but node %s belongs to %q", errWrongCluster, own, e.FromId, e.ClusterId)
 			t.replyError(e, err)
 			return err
 		}
@@ -90,7 +89,7 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 	return t.replayFilter.admit(senderID{e.FromId, e.FromIncarnation}, e.Sequence)
 }
 
-// handle gives a message to its handler.
+// handle passes a one-way message to its handler.
 func (t *Transport) handle(from From, e *troupev1.Envelope) {
 	t.handlers.mu.RLock()
 	handler := t.handlers.messages[Kind(e.Kind)]
@@ -103,15 +102,15 @@ func (t *Transport) handle(from From, e *troupev1.Envelope) {
 	handler(from, e.Payload)
 }
 
-// caught recovers from a panic of a handler, so that other messages are still handled.
+// recoverHandler recovers from a panic in a handler, so that later messages are still handled. It must be deferred.
 func (t *Transport) recoverHandler(kind uint32) {
 	if r := recover(); r != nil {
 		t.panics.Add(1)
-		t.config.Logger.Error("a handler of control messages has panicked", "kind", kind, "panic", r, "stack", string(debug.Stack()))
+		t.config.Logger.Error("control message handler panicked", "kind", kind, "panic", r, "stack", string(debug.Stack()))
 	}
 }
 
-// get returns the peer if the address was sent to before.
+// get returns the peer for addr, or nil if the address has not been used.
 func (ps *peers) get(addr string) *peer {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

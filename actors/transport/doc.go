@@ -1,15 +1,16 @@
-// Package transport sends control messages between nodes over Proto.Actor's remote. They are small, arrive in
-// order from each peer, may be lost, and never arrive twice. An envelope has the sender's identity, incarnation and
-// cluster, and the epoch that it knows. One actor, "control", receives the envelopes, checks them, and calls the
-// handlers of their kinds. A request is a message with a correlation id and a deadline, and its answer another one.
+// Package transport sends control messages between nodes over Proto.Actor's remote package. Messages are small, and
+// delivery is at most once and in order for each peer. Each envelope carries the sender's ID, incarnation, cluster ID
+// and latest catalog epoch. A single actor, "control", validates incoming envelopes and dispatches them by kind. A
+// request is a message with a correlation ID and a deadline, and its response is another message.
 //
-// Proto.Actor's remote trusts every connection and hides failures. So it is guarded on both sides: gate checks
-// connections before gRPC, inbound checks frames before Proto.Actor, and outbound sees failed connections before
-// Proto.Actor waits for them. Refused counts what was not allowed, Dropped what was lost.
+// Proto.Actor's remote package trusts every connection and hides failures, so it is wrapped on both sides: connGuard
+// checks connections before gRPC sees them, inbound checks frames before Proto.Actor sees them, and outbound detects
+// failed connections before Proto.Actor waits on them. Transport.Refused counts rejected input, and Transport.Dropped
+// counts lost messages.
 //
-// A request and its answer of 128 bytes take about 0.1 ms and 100 allocations on both nodes, on loopback. That is
-// enough for control, and too much for the data path.
+// On loopback, a 128-byte request and its response take about 0.1 ms and 100 allocations across both nodes. That is
+// fine for control traffic, but too expensive for the data path.
 //
-// Every connection proves the cluster secret (package auth). It also uses mutual TLS 1.3 (TLS, MakeAuthority,
-// MakeCertificate), except on loopback or where the operator waives encryption.
+// Every connection is authenticated with the cluster secret (see package auth). Connections also use mutual TLS 1.3
+// (see TLS, NewAuthority and NewCertificate), except on loopback or if the operator disables encryption.
 package transport

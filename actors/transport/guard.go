@@ -16,20 +16,20 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// preface is what a connection of HTTP/2 begins with.
+// preface is the HTTP/2 client connection preface.
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 var (
 	errTooManyConns = errors.New("too many connections")
 	errPreface      = errors.New("not HTTP/2")
-	errUnidentified = errors.New("it ended without saying who it is")
+	errUnidentified = errors.New("connection closed before the peer identified itself")
 )
 
-// gate is the credentials of the port and of connections to peers. It sees each
-// connection before gRPC does: it bounds, counts and authenticates them, looks whether they are
-// HTTP/2 at all, and closes those that are still shaking hands when the port stops.
+// connGuard implements gRPC's transport credentials for incoming and outgoing connections, which lets it see each
+// connection before gRPC does. It limits, counts and authenticates connections, checks that they speak HTTP/2, and
+// closes unfinished handshakes when the transport stops.
 type connGuard struct {
-	tls    *TLS // nil: plain
+	tls    *TLS // nil for plaintext
 	auth   *auth.Server
 	refuse func(reason string, from string, err error)
 
@@ -37,7 +37,7 @@ type connGuard struct {
 	handshaking map[net.Conn]struct{}
 	closed      bool
 	limit       int
-	open        atomic.Int64 // connections after their handshake
+	open        atomic.Int64 // connections that have completed the handshake
 }
 
 func newConnGuard(t *TLS, server *auth.Server, refuse func(string, string, error)) *connGuard {
@@ -65,8 +65,7 @@ type authenticated struct{}
 // AuthType implements credentials.AuthInfo.
 func (authenticated) AuthType() string { return "gate" }
 
-// ServerHandshake implements credentials.TransportCredentials. gRPC has set a
-// deadline for it.
+// ServerHandshake implements credentials.TransportCredentials. gRPC has already set a deadline on raw.
 func (g *connGuard) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if err := g.beginHandshake(raw); err != nil {
 		g.refuse("connection", raw.RemoteAddr().String(), err)
@@ -75,7 +74,7 @@ func (g *connGuard) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 	conn, info, err := g.handshake(raw)
 	g.endHandshake(raw)
 	if err != nil {
-		if !errors.Is(err, io.EOF) { // who says nothing and goes has looked whether the port is open
+		if !errors.Is(err, io.EOF) { // A client that disconnects without sending anything is just probing the port.
 			g.refuse("connection", raw.RemoteAddr().String(), err)
 		}
 		return nil, nil, err
@@ -87,12 +86,13 @@ func (g *connGuard) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, er
 	if g.tls != nil {
 		conn = tls.Server(conn, g.tls.ServerConfig())
 	}
-	if err := g.auth.Accept(context.Background(), conn); err != nil { // gate.close ends it by closing the socket
+	// connGuard.close interrupts this by closing the socket.
+	if err := g.auth.Accept(context.Background(), conn); err != nil {
 		return nil, nil, err
 	}
 	first := make([]byte, len(preface))
 	if _, err := io.ReadFull(conn, first); err != nil {
-		return nil, nil, fmt.Errorf("before the first byte of HTTP/2: %w", err)
+		return nil, nil, fmt.Errorf("read HTTP/2 preface: %w", err)
 	}
 	if string(first) != preface {
 		return nil, nil, errPreface
@@ -121,7 +121,7 @@ func (g *connGuard) endHandshake(raw net.Conn) {
 	delete(g.handshaking, raw)
 }
 
-// close ends all handshakes under way; no connection is admitted any more.
+// close aborts all handshakes in progress and rejects new connections.
 func (g *connGuard) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -139,19 +139,19 @@ func (g *connGuard) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
-// Clone implements credentials.TransportCredentials: there is one gate.
+// Clone implements credentials.TransportCredentials. It returns g itself, because the state must be shared.
 func (g *connGuard) Clone() credentials.TransportCredentials { return g }
 
 // OverrideServerName implements credentials.TransportCredentials.
 func (g *connGuard) OverrideServerName(string) error { return errors.ErrUnsupported }
 
-// admitted is a connection that has passed, with the bytes read to see that it may.
-// It is its own credentials.AuthInfo, so that its streams find it.
+// admittedConn is a connection that has passed the handshake. It replays the preface that was consumed during the
+// check, and serves as its own credentials.AuthInfo so that its streams can find it.
 type admittedConn struct {
 	net.Conn
 	unread     *bytes.Reader
 	guard      *connGuard
-	identified atomic.Bool // it has said who it is, as Proto.Actor does
+	identified atomic.Bool // set once the peer has sent Proto.Actor's connect request
 	once       sync.Once
 }
 
@@ -165,8 +165,8 @@ func (c *admittedConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Close is what gRPC ends every connection with. One that has not said who it is
-// was none of a peer.
+// Close is called by gRPC for every connection. A connection that never identified itself did not come from a peer, so
+// it is counted as refused.
 func (c *admittedConn) Close() error {
 	c.once.Do(func() {
 		c.guard.open.Add(-1)

@@ -15,14 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// receiveMethod is the one method that is served. The other two of Proto.Actor's
-// service panic.
+// receiveMethod is the only gRPC method that is served. The other two methods of Proto.Actor's service panic.
 const receiveMethod = "/remote.Remoting/Receive"
 
 var (
-	errMethod         = errors.New("an unknown method")
-	errConnectRequest = errors.New("it must say who it is first, and once")
-	errBatch          = errors.New("a batch that no peer sends")
+	errMethod         = errors.New("unknown method")
+	errConnectRequest = errors.New("expected exactly one valid connect request before any messages")
+	errBatch          = errors.New("invalid message batch")
 )
 
 func (t *Transport) serverOptions() []grpc.ServerOption {
@@ -49,14 +48,14 @@ func (t *Transport) refuseMethod(ctx context.Context) error {
 	return status.Error(codes.Unimplemented, errMethod.Error())
 }
 
-// connectionOf returns the connection of a stream.
+// connectionOf returns the connection that carries a stream.
 func connectionOf(ctx context.Context) *admittedConn {
 	p, _ := grpcpeer.FromContext(ctx)
-	return p.AuthInfo.(*admittedConn) // the gate has made it
+	return p.AuthInfo.(*admittedConn) // always set by connGuard
 }
 
-// serveStream stands around Proto.Actor's reader, which believes what it reads: an
-// index or a type that does not exist would end the process.
+// serveStream wraps Proto.Actor's stream reader, which trusts its input: an invalid index or type would otherwise crash
+// the process.
 func (t *Transport) serveStream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 	conn := connectionOf(s.Context())
 	if info.FullMethod != receiveMethod {
@@ -65,16 +64,15 @@ func (t *Transport) serveStream(srv any, s grpc.ServerStream, info *grpc.StreamS
 	defer func() {
 		if r := recover(); r != nil {
 			t.panics.Add(1)
-			t.config.Logger.Error("a reader of control messages has panicked", "from", conn.RemoteAddr(), "panic", r)
+			t.config.Logger.Error("control message reader panicked", "from", conn.RemoteAddr(), "panic", r)
 			err = status.Error(codes.Internal, "panic")
 		}
 	}()
 	return handler(srv, &inbound{ServerStream: s, transport: t, conn: conn})
 }
 
-// inbound is a peer's stream, of which Proto.Actor sees what Troupe's nodes send:
-// who it is, once, and then batches of envelopes for the control actor. Anything
-// else ends the stream.
+// inbound filters a peer's stream so that Proto.Actor sees only what a Troupe node would send: one connect request,
+// followed by batches of envelopes for the control actor. Anything else ends the stream.
 type inbound struct {
 	grpc.ServerStream
 	transport  *Transport
@@ -103,14 +101,14 @@ func (in *inbound) RecvMsg(m any) error {
 	return nil
 }
 
-// SendMsg implements grpc.ServerStream. A connection that breaks is learnt of by
-// reading; Proto.Actor would log each one.
+// SendMsg implements grpc.ServerStream. It ignores errors, because the reader detects a broken connection and
+// Proto.Actor would log every failed send.
 func (in *inbound) SendMsg(m any) error {
 	_ = in.ServerStream.SendMsg(m)
 	return nil
 }
 
-// inspect refuses what no peer sends.
+// inspect rejects messages that a Troupe node would never send.
 func (in *inbound) inspect(m *remote.RemoteMessage) error {
 	if request := m.GetConnectRequest(); request != nil {
 		server := request.GetServerConnection()
@@ -135,9 +133,8 @@ func (in *inbound) inspect(m *remote.RemoteMessage) error {
 	return in.inspectBatch(batch)
 }
 
-// inspectBatch lets envelopes for the control actor pass. Their target's address is
-// this node under any of its names, and must not be looked up: Proto.Actor would
-// send them on.
+// inspectBatch accepts only envelopes for the control actor. The sender may have used any of this node's addresses, so
+// the target is rewritten to the canonical one. Proto.Actor would otherwise forward the envelopes.
 func (in *inbound) inspectBatch(batch *remote.MessageBatch) error {
 	if len(batch.Targets) != 1 || batch.Targets[0].GetId() != controlName || len(batch.Senders) != 0 ||
 		len(batch.TypeNames) != 1 || batch.TypeNames[0] != troupev1.EnvelopeName {

@@ -2,75 +2,72 @@ package transport
 
 import "time"
 
-// Limits of what is sent and received, and what they are for.
+// Size and count limits.
 const (
-	// MaxPayload bounds one message: what is larger goes over streams of the data path.
+	// MaxPayload is the maximum size of a message, in bytes. Larger data travels over peer connections.
 	MaxPayload = 4 << 20
-	// MaxQueued and MaxQueuedBytes bound what waits for one peer to read; further
-	// messages are dropped. A batch on the wire is at most what waits.
+	// MaxQueued and MaxQueuedBytes limit the messages that are queued for one peer. Further messages are dropped. They
+	// also bound the size of a batch on the wire.
 	MaxQueued      = 4096
 	MaxQueuedBytes = 8 << 20
-	// maxFrame is the largest batch that is read: all that a peer may have waiting,
-	// and the frame around each message.
+	// maxFrame is the size of the largest accepted batch: a full queue plus the framing of each message.
 	maxFrame = MaxQueuedBytes + MaxQueued*64
-	// maxBatch is how many messages Proto.Actor puts into a frame.
+	// maxBatch is the maximum number of messages that Proto.Actor puts in one frame.
 	maxBatch = 256
-	// MaxInbox bounds received messages whose turn has not come; further ones are
-	// dropped, as handlers do not keep up.
+	// MaxInbox limits the received messages that are waiting to be handled. If the handlers fall further behind,
+	// messages are dropped.
 	MaxInbox = 16384
-	// MaxPending bounds a node's own requests without an answer, MaxRunning those
-	// of others that are being answered; further ones fail at once.
+	// MaxPending limits outgoing requests that await a response, and MaxRunning limits incoming requests that are being
+	// handled. Further requests fail immediately.
 	MaxPending = 4096
 	MaxRunning = 256
-	// maxPeers bounds the addresses that are known, maxSenders the processes whose
-	// sequences are. Both are above the members that a cluster can have, old
-	// incarnations and guests included.
+	// maxPeers limits the remembered addresses, and maxSenders limits the senders whose sequence numbers are tracked.
+	// Both exceed the maximum cluster size, to leave room for previous incarnations and non-members.
 	maxPeers   = 4096
 	maxSenders = 4096
-	// maxConnections bounds connections to the port: two from each member, as one
-	// that reconnects does so before the old one is seen to be gone.
+	// maxConnections limits incoming connections. It allows two per member, because a peer may reconnect before its old
+	// connection is found to be dead.
 	maxConnections = 2048
-	// maxStreams bounds the streams in a connection; peers open one.
+	// maxStreams limits the streams per connection. A peer opens only one.
 	maxStreams = 4
-	// receiveWindow is how much a peer may send before it is read. A fixed window also
-	// keeps gRPC from estimating one, which races with peers that answer pings nobody sent.
+	// receiveWindow is the flow-control window, in bytes. A fixed window also disables gRPC's window estimation, which
+	// races with peers that acknowledge pings that were never sent.
 	receiveWindow = 1 << 20
-	// maxHeaders bounds the headers of a stream, bytes.
+	// maxHeaders limits the size of a stream's headers, in bytes.
 	maxHeaders = 8 << 10
-	// maxAnswer bounds what a connection's other end says to who opened it, bytes:
-	// no more than who it is.
+	// maxConnectResponse limits the size of messages from the accepting side, in bytes. That side only ever identifies
+	// itself.
 	maxConnectResponse = 64 << 10
-	// maxName and maxAddress bound texts in an envelope, maxErrorText an error in a reply.
+	// maxName and maxAddress limit the strings in an envelope, and maxErrorText limits the error in a response.
 	maxName      = 64
 	maxAddress   = 255 + len(":65535")
 	maxErrorText = 1 << 10
 )
 
-// Times.
+// Timeouts and intervals.
 const (
-	// dialTimeout is how long a machine may take to accept: one that is off answers
-	// nothing at all. connectTimeout is for all until the peer has said who it is.
+	// dialTimeout limits the TCP connect, because a machine that is powered off does not respond at all. connectTimeout
+	// limits the whole setup, until the peer has identified itself.
 	dialTimeout    = time.Second
 	connectTimeout = 3 * time.Second
-	// handshakeTimeout is how long who connects may take to say who it is.
+	// handshakeTimeout is how long an incoming connection may take to complete its handshake.
 	handshakeTimeout = 5 * time.Second
-	// firstPause and lastPause are how long a peer that could not be reached is let
-	// alone: it doubles from the one to the other.
+	// The delay before retrying an unreachable peer doubles from minBackoff to maxBackoff.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 800 * time.Millisecond
-	// unreachedFor is how long a peer may not be reached before that is logged: gossip
-	// notices sooner that one has ended or left.
+	// logUnreachableAfter is how long a peer must be unreachable before that is logged. Gossip detects a node that has
+	// stopped or left sooner than this.
 	logUnreachableAfter = 5 * time.Second
-	// pingEvery and pingTimeout find connections whose other end is gone without a
-	// word. gRPC pings no more often than every ten seconds; members that are silent
-	// are marked down much sooner.
+	// pingInterval and pingTimeout detect connections whose remote end has vanished. gRPC pings at most every ten
+	// seconds, so unresponsive members are marked down long before this takes effect.
 	pingInterval = 10 * time.Second
 	pingTimeout  = 5 * time.Second
-	// idleTimeout is how long a connection may have no stream.
+	// idleTimeout is how long a connection may stay open without a stream.
 	idleTimeout = 10 * time.Second
-	// defaultWait is a request's deadline if its context has none, maxWait the most.
+	// defaultRequestTimeout applies to a request whose context has no deadline. maxRequestTimeout caps the time that a
+	// handler is given.
 	defaultRequestTimeout = 5 * time.Second
 	maxRequestTimeout     = time.Hour
-	// reportEvery is how often refusals are logged at most.
+	// refusalLogInterval is the minimum time between log messages about refused input.
 	refusalLogInterval = time.Second
 )

@@ -15,34 +15,31 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// outbound is the stream of one of Proto.Actor's endpoints to a peer, watched from
-// below. Left alone, an endpoint that cannot connect sleeps for two seconds with all
-// messages for the peer in its mailbox, and one whose stream ends in certain ways
-// stays in the remote's table for ever, dead. So here
+// outbound wraps the stream of a Proto.Actor endpoint to work around two problems. An endpoint that cannot connect
+// sleeps for two seconds with all of the peer's messages in its mailbox, and an endpoint whose stream ends in certain
+// ways stays in the endpoint table forever. Therefore:
 //
-//   - a failure to connect does not return: it panics, and the endpoint's supervisor
-//     stops it at once;
-//   - each stream ends by exactly one EndpointTerminatedEvent, which is published
-//     here before anything else, so that the next message makes a new endpoint and
-//     no late event of an old one ends a new one. Proto.Actor's own goroutine is told
-//     that the stream has ended in peace, which it only notes.
+//   - A failure to connect panics instead of returning, so the endpoint's supervisor stops it immediately.
+//   - Each stream ends with exactly one EndpointTerminatedEvent, which this package publishes first. The next message
+//     then creates a new endpoint, and no late event from the old endpoint can stop the new one. Proto.Actor's reader
+//     goroutine sees a clean end of stream, which it only logs.
 type outbound struct {
 	grpc.ClientStream
 	transport    *Transport
 	peer         *peer
 	cancel       context.CancelFunc
-	connectTimer *time.Timer // until the peer has answered
-	connected    bool        // only touched by who reads, one goroutine after another
-	closed       atomic.Bool // nothing of it matters any more
+	connectTimer *time.Timer // cancels the stream unless the peer responds in time
+	connected    bool        // accessed only by the reader, one goroutine at a time
+	closed       atomic.Bool // set by terminate; later events are ignored
 	once         sync.Once
 }
 
-// connectFailure is what an endpoint that cannot connect panics with.
+// connectFailure is the panic value of an endpoint that cannot connect.
 type connectFailure struct{ error }
 
 var (
-	errUnexpectedMessage = errors.New("it said what a peer never says")
-	errClosed            = errors.New("it closed the connection")
+	errUnexpectedMessage = errors.New("unexpected message from peer")
+	errClosed            = errors.New("connection closed by peer")
 )
 
 func (t *Transport) dialOptions() []grpc.DialOption {
@@ -64,7 +61,7 @@ func (t *Transport) dialOptions() []grpc.DialOption {
 	}
 }
 
-// openStream is called by an endpoint that starts.
+// openStream intercepts the stream that an endpoint opens when it starts.
 func (t *Transport) openStream(_ context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	p, err := t.peer(cc.Target())
 	if err != nil {
@@ -82,7 +79,7 @@ func (t *Transport) openStream(_ context.Context, desc *grpc.StreamDesc, cc *grp
 	return o, nil
 }
 
-// lose ends the stream, once.
+// terminate ends the stream. Only the first call has an effect.
 func (o *outbound) terminate(err error) {
 	o.once.Do(func() {
 		o.closed.Store(true)
@@ -92,8 +89,8 @@ func (o *outbound) terminate(err error) {
 	})
 }
 
-// RecvMsg implements grpc.ClientStream. The endpoint reads the peer's answer itself,
-// then a goroutine reads to learn of the end.
+// RecvMsg implements grpc.ClientStream. The endpoint reads the connect response itself, and a goroutine then keeps
+// reading to detect the end of the stream.
 func (o *outbound) RecvMsg(m any) error {
 	err := o.ClientStream.RecvMsg(m)
 	if !o.connected {
@@ -114,8 +111,8 @@ func (o *outbound) RecvMsg(m any) error {
 	return io.EOF
 }
 
-// firstAnswer ends the making of the connection. That the answer may say "blocked"
-// is of no interest: the catalog decides who belongs.
+// finishConnect handles the connect response. It ignores the response's "blocked" flag, because the catalog decides
+// which nodes are members.
 func (o *outbound) finishConnect(m any, err error) error {
 	if message, ok := m.(*remote.RemoteMessage); err == nil && (!ok || message.GetConnectResponse() == nil) {
 		err = errUnexpectedMessage
@@ -146,7 +143,7 @@ func (o *outbound) SendMsg(m any) error {
 			if err != nil {
 				o.transport.dropped.Add(uint64(len(envelopes)))
 			}
-		} else if err != nil { // who it is could not be said
+		} else if err != nil { // The connect request could not be sent.
 			o.terminate(err)
 			panic(connectFailure{err})
 		}
@@ -157,7 +154,7 @@ func (o *outbound) SendMsg(m any) error {
 	return err
 }
 
-// CloseSend implements grpc.ClientStream: the endpoint stops.
+// CloseSend implements grpc.ClientStream. It is called when the endpoint stops.
 func (o *outbound) CloseSend() error {
 	err := o.ClientStream.CloseSend()
 	o.terminate(errClosed)

@@ -13,49 +13,47 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Why a message was not sent, or a request failed.
+// Errors for a message that was not sent or a request that failed.
 var (
-	ErrDown        = errors.New("the peer is marked down")
-	ErrUnreachable = errors.New("the peer cannot be reached")
-	ErrOverloaded  = errors.New("too much is waiting already")
-	ErrTooLarge    = errors.New("the message is too large")
-	ErrStopped     = errors.New("the transport is stopped")
+	ErrDown        = errors.New("peer is marked down")
+	ErrUnreachable = errors.New("peer is unreachable")
+	ErrOverloaded  = errors.New("too many pending messages")
+	ErrTooLarge    = errors.New("message is too large")
+	ErrStopped     = errors.New("transport is stopped")
 )
 
-// peers are the addresses that were sent to.
+// peers holds the state of every destination address in use.
 type peers struct {
 	mu    sync.Mutex
 	known map[string]*peer
 }
 
-// peer is one address. Proto.Actor has at most one connection, its endpoint, to
-// it at a time; messages wait in the endpoint's mailbox, which has no bound of its
-// own, so what waits is counted here.
+// peer is the state of one destination address. Proto.Actor has at most one connection to it at a time, called an
+// endpoint. Messages wait in the endpoint's mailbox, which is unbounded, so peer counts and limits them.
 type peer struct {
 	addr string
 	pid  *actor.PID
-	self bool // it is this node
+	self bool // the address is this node's own
 
-	// mu is held while Proto.Actor takes a message, so that messages arrive in the
-	// order of their sequences.
+	// mu is held while a message is passed to Proto.Actor, so that messages arrive in sequence order.
 	mu     sync.Mutex
 	down   bool
-	stream *outbound // the connection, also while it is made; nil: none
-	// What Proto.Actor has been given and has not written.
+	stream *outbound // the open or opening connection, or nil
+	// The messages that Proto.Actor has accepted but not yet written.
 	queued, queuedBytes int
-	// After a failure nothing is tried before the time until.
+	// After a failure, sends fail with lastErr until retryAt.
 	backoff          time.Duration
 	retryAt          time.Time
 	lastErr          error
-	unreachableSince time.Time // when it was first not reached, zero: it is reached, or that was logged
+	unreachableSince time.Time // zero if the peer is reachable or the outage has been logged
 	lastUsed         time.Time
 }
 
-// checkAddress tells whether addr is a host:port.
+// checkAddress returns an error unless addr is a valid host:port.
 func checkAddress(addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 || host == "" || len(addr) > maxAddress {
-		return fmt.Errorf("%.300q is no host:port", addr)
+		return fmt.Errorf("invalid address %.300q: want host:port", addr)
 	}
 	return nil
 }
@@ -77,8 +75,8 @@ func (t *Transport) peer(addr string) (*peer, error) {
 	return p, nil
 }
 
-// evict forgets the address that was used longest ago, of those without a
-// connection, which nothing is known of that matters.
+// evict removes the least recently used peer that has no connection or queued messages and is not marked down. It
+// reports whether it found one.
 func (ps *peers) evict() bool {
 	var oldest *peer
 	for _, p := range ps.known {
@@ -96,8 +94,8 @@ func (ps *peers) evict() bool {
 	return true
 }
 
-// MarkDown says that the peer is silent: requests to it fail, those under way too,
-// and messages are dropped, until MarkUp. It may still send, and gets answers.
+// MarkDown marks the peer as unresponsive until MarkUp is called. New and pending requests to it fail, and messages to
+// it are dropped. Its own requests still receive responses.
 func (t *Transport) MarkDown(addr string) {
 	p, err := t.peer(addr)
 	if err != nil || p.self {
@@ -108,12 +106,12 @@ func (t *Transport) MarkDown(addr string) {
 	stream := p.stream
 	p.mu.Unlock()
 	if stream != nil {
-		stream.cancel() // its writer may hang at a peer that does not read
+		stream.cancel() // The writer may be blocked on a peer that does not read.
 	}
 	t.requests.fail(p, ErrDown)
 }
 
-// MarkUp takes MarkDown back. The peer is tried at once.
+// MarkUp reverses MarkDown and allows an immediate connection attempt.
 func (t *Transport) MarkUp(addr string) {
 	if p, err := t.peer(addr); err == nil {
 		p.mu.Lock()
@@ -123,16 +121,15 @@ func (t *Transport) MarkUp(addr string) {
 	}
 }
 
-// heard ends the pause after a failure: the peer has shown that it is there.
+// resetBackoff ends the retry delay, because the peer has shown that it is alive.
 func (p *peer) resetBackoff() {
 	p.mu.Lock()
 	p.backoff, p.retryAt = 0, time.Time{}
 	p.mu.Unlock()
 }
 
-// Send sends a message, which may be lost. It never blocks: what a peer does not
-// take is dropped and counted. Messages to one address arrive in order. The
-// payload is not changed any more.
+// Send sends a one-way message, which may be lost. It never blocks; a message that cannot be queued is dropped and
+// counted. Messages to one address arrive in order. The caller must not modify payload afterwards.
 func (t *Transport) Send(addr string, kind Kind, payload []byte) {
 	p, err := t.peer(addr)
 	if err == nil {
@@ -142,7 +139,7 @@ func (t *Transport) Send(addr string, kind Kind, payload []byte) {
 	}
 }
 
-// send completes the envelope and gives it to Proto.Actor.
+// send fills in the envelope's header and passes it to Proto.Actor.
 func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	defer func() {
 		if err != nil {
@@ -152,7 +149,7 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	if len(e.Payload) > MaxPayload {
 		return ErrTooLarge
 	}
-	if e.Error == "" && Kind(e.Kind)&Foreign == 0 { // else a node of another cluster must read it
+	if e.Error == "" && Kind(e.Kind)&Foreign == 0 { // Errors and Foreign messages must be readable by other clusters.
 		e.ClusterId = t.config.ClusterID()
 	}
 	e.FromId, e.FromIncarnation = t.config.Self()
@@ -179,8 +176,8 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	return nil
 }
 
-// ready tells why nothing is sent to the peer now. Who has just asked gets its
-// answer even if it is marked down.
+// checkSendable returns an error if nothing may be sent to the peer now. A response is sent even if the peer is marked
+// down.
 func (p *peer) checkSendable(reply bool) error {
 	p.lastUsed = time.Now()
 	if p.down && !reply {
@@ -201,7 +198,7 @@ func (p *peer) reserve(bytes int) error {
 	return nil
 }
 
-// written takes messages off the count.
+// release removes written messages from the queue accounting.
 func (p *peer) release(messages, bytes int) {
 	p.mu.Lock()
 	p.queued = max(p.queued-messages, 0)
@@ -211,10 +208,9 @@ func (p *peer) release(messages, bytes int) {
 	p.mu.Unlock()
 }
 
-// lost ends the peer's connection. Proto.Actor forgets its endpoint first, with all
-// that waits in it, so that nothing of the old endpoint is counted for the next.
-// After Stop there is no next: an endpoint that is still being made would ask for
-// one, of a supervisor that is gone.
+// connectionLost cleans up after the peer's connection has ended. It first makes Proto.Actor discard the endpoint and
+// its queue, so that the old endpoint's messages are not counted against the next one. That step is skipped after Stop,
+// because an endpoint that is still starting would request a replacement from a supervisor that no longer exists.
 func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	stopped := t.ctx.Err() != nil
 	if !stopped {
@@ -239,7 +235,7 @@ func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	p.mu.Unlock()
 	t.requests.fail(p, err)
 	if shouldLog {
-		t.config.Logger.Warn("a node of the cluster cannot be reached at its port for control messages (--actor-port): is it open?", "address", p.addr)
+		t.config.Logger.Warn("node unreachable on its control port: check that --actor-port is open", "address", p.addr)
 	}
-	t.config.Logger.Debug("no connection for control messages", "peer", p.addr, "why", err)
+	t.config.Logger.Debug("control connection lost", "peer", p.addr, "why", err)
 }

@@ -2,19 +2,19 @@ package transport
 
 import "errors"
 
-var errReplay = errors.New("a copy of an earlier message, or too late")
+var errReplay = errors.New("duplicate or late message")
 
-// window is how far a message may be behind the newest of its sender, in
-// sequences: connections to two of a node's addresses may overtake each other.
+// replayWindow is how many sequence numbers a message may lag behind the newest one from its sender. Reordering can
+// occur between connections to two different addresses of a node.
 const replayWindow = 1024
 
-// senders tells messages from copies of them. It is the control actor's own. Who
-// speaks is in young; when that is half of what may be known, it becomes old, and
-// who was old and silent since is forgotten.
+// replayFilter detects duplicate messages. Only the control actor accesses it. Active senders are tracked in current.
+// When that map reaches half of maxSenders it replaces previous, which forgets the senders that have been idle for a
+// whole generation.
 type replayFilter struct{ current, previous map[senderID]*sequenceWindow }
 
-// process is one start of a node. Its messages have sequences of their own; whether
-// it is the newest is for handlers to know.
+// senderID identifies one incarnation of a node. Each incarnation has its own sequence numbers, and it is up to the
+// handlers to check that it is the latest.
 type senderID struct {
 	id          string
 	incarnation uint64
@@ -22,10 +22,10 @@ type senderID struct {
 
 type sequenceWindow struct {
 	newest uint64
-	seen   [replayWindow / 64]uint64 // a bit for each sequence down from newest, by its value
+	seen   [replayWindow / 64]uint64 // bitmap of recent sequence numbers, indexed modulo replayWindow
 }
 
-// admit tells whether the message is new.
+// admit returns errReplay unless the message is new.
 func (s *replayFilter) admit(from senderID, sequence uint64) error {
 	seqs := s.current[from]
 	if seqs == nil {
@@ -40,7 +40,7 @@ func (s *replayFilter) admit(from senderID, sequence uint64) error {
 	return seqs.record(sequence)
 }
 
-// mark notes the sequence, unless it is noted already or too old to tell.
+// record marks sequence as seen. It returns errReplay if the number was already seen or is too old to check.
 func (s *sequenceWindow) record(sequence uint64) error {
 	word, bit := &s.seen[sequence%replayWindow/64], uint64(1)<<(sequence%64)
 	switch {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCopies compares the window with a set of all that was seen.
+// TestSequenceWindow compares the sliding window with a set of all sequence numbers seen.
 func TestSequenceWindow(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, spread := range []uint64{2, 60, 900, 3000} {
@@ -17,7 +17,7 @@ func TestSequenceWindow(t *testing.T) {
 		for range 20000 {
 			next += random.Uint64N(3)
 			sequence := next + spread - random.Uint64N(2*spread)
-			if sequence > next+spread { // below zero
+			if sequence > next+spread { // underflow
 				continue
 			}
 			got := s.record(sequence)
@@ -41,12 +41,12 @@ func TestSendersAreBounded(t *testing.T) {
 		}
 	}
 	if n := len(s.current) + len(s.previous); n > maxSenders {
-		t.Errorf("%d are known", n)
+		t.Errorf("%d senders are tracked, more than maxSenders", n)
 	}
 	if s.admit(senderID{"old", 1}, 7) == nil {
-		t.Error("an old message is new")
+		t.Error("a duplicate from an active sender was accepted")
 	}
 	if err := s.admit(senderID{"old", 2}, 7); err != nil {
-		t.Errorf("another process of the same node: %v", err)
+		t.Errorf("new incarnation of the same node: %v", err)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// RemoteError is why a peer did not answer a request, in its words.
+// RemoteError is an error that a peer returned in response to a request.
 type RemoteError struct{ Text string }
 
 func (e *RemoteError) Error() string { return e.Text }
 
 type requestHandler = func(ctx context.Context, from From, payload []byte) ([]byte, error)
 
-// calls are this node's requests without an answer.
+// pendingRequests tracks the outgoing requests that await a response.
 type pendingRequests struct {
 	mu   sync.Mutex
 	next uint64
@@ -27,7 +27,7 @@ type pendingRequests struct {
 
 type pendingRequest struct {
 	peer *peer
-	done chan result // holds one
+	done chan result // capacity 1
 }
 
 type result struct {
@@ -35,9 +35,9 @@ type result struct {
 	err     error
 }
 
-// Request sends a request and waits for the answer. It may have been carried out
-// although it fails: by another's deadline, or as the answer was lost. Errors of the
-// peer's handler are RemoteErrors; ErrDown and ErrUnreachable come at once.
+// Request sends a request and waits for the response. The peer may have executed the request even if Request fails,
+// because the deadline may have passed or the response may have been lost. An error from the peer's handler is returned
+// as a *RemoteError. ErrDown and ErrUnreachable are returned without waiting for the deadline.
 func (t *Transport) Request(ctx context.Context, addr string, kind Kind, payload []byte) ([]byte, error) {
 	p, err := t.peer(addr)
 	if err != nil {
@@ -86,7 +86,7 @@ func (c *pendingRequests) remove(id uint64) {
 	c.mu.Unlock()
 }
 
-// answer ends the call that the reply is for; late ones are for none.
+// complete delivers a response to its request. Late responses are ignored.
 func (c *pendingRequests) complete(e *troupev1.Envelope) {
 	c.mu.Lock()
 	request := c.byID[e.Correlation]
@@ -102,7 +102,7 @@ func (c *pendingRequests) complete(e *troupev1.Envelope) {
 	}
 }
 
-// fail ends all calls to p, nil: to everybody.
+// fail fails all pending requests to p, or to every peer if p is nil.
 func (c *pendingRequests) fail(p *peer, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,9 +114,9 @@ func (c *pendingRequests) fail(p *peer, err error) {
 	}
 }
 
-// HandleRequest says how requests of a kind are answered. The handler has a
-// goroutine of its own, of MaxRunning, and returns when its context ends, which is
-// when the one who asked waits no more. The texts of its errors travel, up to 1 KiB.
+// HandleRequest registers the handler for requests of the given kind. Each request runs on its own goroutine, up to
+// MaxRunning at a time. The handler must return when its context is done, which happens when the requester's deadline
+// passes. The first 1 KiB of an error's text is sent to the requester.
 func (t *Transport) HandleRequest(kind Kind, handler func(ctx context.Context, from From, payload []byte) ([]byte, error)) {
 	t.handlers.mu.Lock()
 	defer t.handlers.mu.Unlock()
@@ -126,7 +126,7 @@ func (t *Transport) HandleRequest(kind Kind, handler func(ctx context.Context, f
 	t.handlers.requests[kind] = handler
 }
 
-// serve starts the handler of a request.
+// serve starts the handler for a request.
 func (t *Transport) serve(from From, e *troupev1.Envelope) {
 	t.handlers.mu.RLock()
 	handler := t.handlers.requests[Kind(e.Kind)]
@@ -157,7 +157,7 @@ func (t *Transport) serve(from From, e *troupev1.Envelope) {
 	})
 }
 
-var errPanicked = errors.New("the handler of the request has panicked")
+var errPanicked = errors.New("request handler panicked")
 
 func (t *Transport) run(ctx context.Context, handler requestHandler, from From, e *troupev1.Envelope) (payload []byte, err error) {
 	err = errPanicked
@@ -166,7 +166,7 @@ func (t *Transport) run(ctx context.Context, handler requestHandler, from From, 
 	return payload, err
 }
 
-// deny answers a request that has no handler to answer it.
+// replyError responds with err if e is a request. It is used when no handler will run.
 func (t *Transport) replyError(e *troupev1.Envelope, err error) {
 	if e.Correlation != 0 && !e.Reply {
 		t.reply(e, nil, err)
@@ -186,11 +186,11 @@ func (t *Transport) reply(e *troupev1.Envelope, payload []byte, err error) {
 	_ = t.send(p, response)
 }
 
-// errorText returns an error's text as an envelope can hold it.
+// errorText returns err's text, truncated and sanitized to fit in an envelope.
 func errorText(err error) string {
 	text := err.Error()
 	if text == "" {
-		text = "an error without words"
+		text = "unspecified error"
 	}
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
 }

@@ -7,5 +7,5 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 )
 
-// startRemote starts Proto.Actor's remote, which panics if it cannot listen.
+// startRemote starts Proto.Actor's remote server. It panics if the port cannot be opened.
 func startRemote(r *remote.Remote, _ *actor.ActorSystem, _ *remote.Config) { r.Start() }

@@ -12,10 +12,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// startRemote is remote.Start without the line that silences gRPC's logger. That
-// writes a global which all that runs of gRPC in the process reads: a race, without
-// harm, in tests with several nodes. In builds for the race detector, and only there,
-// the steps are done one by one.
+// startRemote reimplements remote.Start without the line that silences gRPC's logger. That line writes a global that
+// all gRPC code in the process reads, which is a harmless data race in tests that run several nodes. This version is
+// used only in builds with the race detector.
 func startRemote(r *remote.Remote, system *actor.ActorSystem, config *remote.Config) {
 	listener, err := net.Listen("tcp", config.Address())
 	if err != nil {
@@ -36,7 +35,7 @@ func startRemote(r *remote.Remote, system *actor.ActorSystem, config *remote.Con
 	go func() { _ = server.Serve(listener) }()
 }
 
-// hidden returns a pointer to a field of r.
+// unexportedField returns a pointer to the named field of r.
 func unexportedField(r *remote.Remote, field string) reflect.Value {
 	f := reflect.ValueOf(r).Elem().FieldByName(field)
 	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer())

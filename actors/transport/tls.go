@@ -10,14 +10,15 @@ import (
 	"time"
 )
 
-// TLS has a node's certificate, its key, and the authority that must have signed the certificates of others.
-// Each handshake checks whether the files have changed, and reads them again if so. If one cannot be read, such
-// as a file that is half written, the old contents stay. Its methods may be called from any goroutine.
+// TLS holds a node's certificate, its private key and the CA that must have signed its peers' certificates. Each
+// handshake reloads the files if they have changed. If they cannot be loaded, for example because one is half written,
+// the previous contents remain in use. TLS is safe for concurrent use.
 type TLS struct {
-	// Name, if it is set before the first use, is what the certificates of others must be for, in place of their addresses.
+	// Name, if set, is the name that peers' certificates must be valid for, instead of their addresses. It must be set
+	// before first use.
 	Name string
 
-	files [3]string // certificate, key, authority
+	files [3]string // certificate, key, CA
 
 	mu    sync.Mutex
 	seen  [3]fileStamp
@@ -25,13 +26,13 @@ type TLS struct {
 	roots *x509.CertPool
 }
 
-// stamp tells a file's states apart.
+// fileStamp identifies a version of a file.
 type fileStamp struct {
 	modified time.Time
 	size     int64
 }
 
-// LoadTLS reads a node's certificate, its key and its authority, all PEM.
+// LoadTLS reads a node's certificate, private key and CA certificate from PEM files.
 func LoadTLS(certFile, keyFile, caFile string) (*TLS, error) {
 	t := &TLS{files: [3]string{certFile, keyFile, caFile}}
 	seen, err := t.stamps()
@@ -55,7 +56,7 @@ func (t *TLS) stamps() (s [3]fileStamp, err error) {
 	return s, nil
 }
 
-// load reads the files, whose states were seen before.
+// load reads the files. seen holds their stamps, which must have been taken beforehand.
 func (t *TLS) load(seen [3]fileStamp) error {
 	cert, err := tls.LoadX509KeyPair(t.files[0], t.files[1])
 	if err != nil {
@@ -67,30 +68,29 @@ func (t *TLS) load(seen [3]fileStamp) error {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return fmt.Errorf("tls: %s holds no certificate", t.files[2])
+		return fmt.Errorf("tls: no certificate found in %s", t.files[2])
 	}
 	t.seen, t.cert, t.roots = seen, &cert, roots
 	return nil
 }
 
-// current returns what the files hold, or held when they could be read last.
+// current returns the most recent credentials that could be loaded.
 func (t *TLS) current() (*tls.Certificate, *x509.CertPool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if seen, err := t.stamps(); err == nil && seen != t.seen {
-		_ = t.load(seen) // the old ones serve on; the next handshake tries again
+		_ = t.load(seen) // On failure, keep the old credentials and retry at the next handshake.
 	}
 	return t.cert, t.roots
 }
 
-// Ends returns when the node's certificate expires.
+// NotAfter returns the time at which the node's certificate expires.
 func (t *TLS) NotAfter() time.Time {
 	cert, _ := t.current()
 	return cert.Leaf.NotAfter
 }
 
-// ServerConfig returns the configuration of a listener: TLS 1.3, and who connects
-// must present a certificate of the authority.
+// ServerConfig returns the configuration for a listener. It requires TLS 1.3 and a client certificate signed by the CA.
 func (t *TLS) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -102,7 +102,7 @@ func (t *TLS) ServerConfig() *tls.Config {
 				ClientAuth:   tls.RequireAndVerifyClientCert,
 				Certificates: []tls.Certificate{*cert},
 				ClientCAs:    roots,
-				// A resumed session would outlive a change of the authority.
+				// A resumed session would survive a change of CA.
 				SessionTicketsDisabled: true,
 				NextProtos:             []string{"h2"},
 			}, nil
@@ -110,8 +110,8 @@ func (t *TLS) ServerConfig() *tls.Config {
 	}
 }
 
-// ClientConfig returns the configuration for one connection to host, which must
-// present a certificate of the authority for that name or address.
+// ClientConfig returns the configuration for one connection to host, which must present a certificate for that name or
+// address signed by the CA.
 func (t *TLS) ClientConfig(host string) *tls.Config {
 	cert, roots := t.current()
 	return &tls.Config{

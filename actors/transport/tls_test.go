@@ -26,7 +26,7 @@ func authority(t testing.TB, name string) KeyPair {
 	return ca
 }
 
-// files writes a node's files, of a certificate by one authority that trusts another.
+// files writes a node's TLS files, with a certificate issued by one CA and another CA to trust.
 func files(t testing.TB, dir string, by, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
 	pair, err := NewCertificate(by, hosts...)
@@ -63,24 +63,24 @@ func TestMutualTLS(t *testing.T) {
 	a.echo(t, b.Addr())
 	b.echo(t, a.Addr())
 	for name, other := range map[string]*node{
-		"another authority's":              secure(t, "x", theirs, theirs, "127.0.0.1"),
-		"another authority's, trusts ours": secure(t, "x", theirs, ours, "127.0.0.1"),
-		"in the clear":                     start(t, "x", nil),
+		"different CA":              secure(t, "x", theirs, theirs, "127.0.0.1"),
+		"different CA, trusts ours": secure(t, "x", theirs, ours, "127.0.0.1"),
+		"plaintext":                 start(t, "x", nil),
 	} {
 		before := b.Refused()
 		if _, err := other.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
-			t.Errorf("%s: it asks: %v", name, err)
+			t.Errorf("%s: incoming request: %v", name, err)
 		}
 		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 		before = other.Refused()
 		if _, err := a.Request(testContext(t), other.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
-			t.Errorf("%s: it is asked: %v", name, err)
+			t.Errorf("%s: outgoing request: %v", name, err)
 		}
 		eventually(t, name+" counts", func() bool { return other.Refused() > before })
 	}
 	elsewhere := secure(t, "e", ours, ours, "elsewhere.example")
 	if _, err := a.Request(testContext(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("a certificate for another host: %v", err)
+		t.Errorf("certificate for another host: %v", err)
 	}
 	for _, junk := range []string{"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"} {
 		before := b.Refused()
@@ -94,8 +94,8 @@ func TestMutualTLS(t *testing.T) {
 	checkHealthy(t, b, a)
 }
 
-// A process without the cluster secret is refused in both directions, even if it has a certificate that the nodes'
-// authority has signed, as clients do when they share that authority.
+// TestSecretIsRequired verifies that a process without the cluster secret is refused in both directions, even if its
+// certificate is signed by the nodes' CA, as a client's may be.
 func TestSecretIsRequired(t *testing.T) {
 	other, err := auth.Parse(auth.Generate())
 	if err != nil {
@@ -116,17 +116,18 @@ func TestSecretIsRequired(t *testing.T) {
 	}
 }
 
-// A node that advertises a name is reached at that name and at its address.
+// TestAdvertisedName verifies that a node that advertises a host name can be reached by that name and by its IP
+// address.
 func TestAdvertisedName(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", func(c *Config) { c.Advertise = "localhost" })
 	a.echo(t, b.Addr())
 	a.echo(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(b.Port())))
 	if b.isOwnAddr(a.Addr()) || b.isOwnAddr(net.JoinHostPort("192.0.2.1", strconv.Itoa(b.Port()))) {
-		t.Error("the node accepts a handshake that was meant for another address")
+		t.Error("the node accepted a handshake that was meant for another address")
 	}
 }
 
-// handshake connects a client to a server over TLS and says what both say.
+// handshake connects a TLS client to a server, and returns the errors from both sides.
 func handshake(t testing.TB, server, client *tls.Config) error {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", server)
@@ -161,21 +162,21 @@ func TestTLSConfigs(t *testing.T) {
 		t.Error(err)
 	}
 	if handshake(t, request.ServerConfig(), request.ClientConfig("other")) == nil {
-		t.Error("a certificate for another host is accepted")
+		t.Error("a certificate for another host was accepted")
 	}
 	noCert := request.ClientConfig("localhost")
 	noCert.GetClientCertificate = nil
 	if handshake(t, request.ServerConfig(), noCert) == nil {
-		t.Error("a client without a certificate is accepted")
+		t.Error("a client without a certificate was accepted")
 	}
 	old := request.ClientConfig("localhost")
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 	if handshake(t, request.ServerConfig(), old) == nil {
-		t.Error("TLS 1.2 is accepted")
+		t.Error("TLS 1.2 was accepted")
 	}
 }
 
-// TestFilesAreReadAgain changes the authority of a running node.
+// TestTLSFilesAreReloaded changes the CA of a running node.
 func TestTLSFilesAreReloaded(t *testing.T) {
 	ours, theirs := authority(t, "ours"), authority(t, "theirs")
 	dir := t.TempDir()
@@ -183,9 +184,9 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 	server := request.ServerConfig()
 	outsider := load(t, files(t, t.TempDir(), theirs, theirs, "localhost"))
 	if handshake(t, server, outsider.ClientConfig("localhost")) == nil {
-		t.Fatal("a stranger is accepted")
+		t.Fatal("a certificate from another CA was accepted")
 	}
-	// Times of files may be coarser than the test is quick.
+	// File timestamps may be too coarse to show the change, so set them explicitly.
 	later := func(names [3]string, by time.Duration) {
 		for _, name := range names {
 			if err := os.Chtimes(name, time.Time{}, time.Now().Add(by)); err != nil {
@@ -198,7 +199,7 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 		t.Errorf("after the change: %v", err)
 	}
 	if err := handshake(t, outsider.ServerConfig(), request.ClientConfig("localhost")); err != nil {
-		t.Errorf("the other way: %v", err)
+		t.Errorf("in the other direction: %v", err)
 	}
 	names := files(t, dir, ours, ours, "localhost")
 	later(names, 2*time.Minute)
@@ -206,7 +207,7 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
-		t.Errorf("with files that cannot be read: %v", err)
+		t.Errorf("with unreadable files: %v", err)
 	}
 }
 
@@ -222,7 +223,7 @@ func TestLoadTLSRejectsBadFiles(t *testing.T) {
 			bad := good
 			bad[i] = name
 			if _, err := LoadTLS(bad[0], bad[1], bad[2]); err == nil {
-				t.Errorf("%v are loaded", bad)
+				t.Errorf("LoadTLS accepted %v", bad)
 			}
 		}
 	}
@@ -249,12 +250,12 @@ func TestNewCertificate(t *testing.T) {
 		}
 	}
 	if _, err := NewCertificate(pair, "node.example"); err == nil {
-		t.Error("a node signs certificates")
+		t.Error("a node certificate was accepted as a CA")
 	}
 	if _, err := NewCertificate(ca); err == nil {
-		t.Error("a certificate for nobody")
+		t.Error("a certificate without hosts was issued")
 	}
 	if _, err := NewCertificate(KeyPair{}, "node.example"); err == nil {
-		t.Error("an authority of nothing")
+		t.Error("an empty CA was accepted")
 	}
 }

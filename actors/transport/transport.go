@@ -20,45 +20,42 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 )
 
-// controlName is the actor that receives everything; nothing else of a node can
-// be reached from outside.
+// controlName is the name of the actor that receives all control messages. No other actor is reachable from outside the
+// node.
 const controlName = "control"
 
-// portAttempts is how often another free port is looked for, if somebody takes
-// the one that was found.
+// portAttempts is how many free ports Start tries, because another process may take a port before it is opened.
 const portAttempts = 16
 
-// Kind says what a message's payload is.
+// Kind identifies the type of a message's payload.
 type Kind uint32
 
-// Joining marks kinds that nodes of no cluster may send.
+// Joining is a flag for kinds that a node may send before it belongs to a cluster.
 const Joining Kind = 1 << 16
 
-// Foreign marks kinds that nodes of any cluster may send: a cluster that was recovered is
-// another one for the members that were not there.
+// Foreign is a flag for kinds that may cross between clusters. It is needed because a recovered cluster has a new ID,
+// which members that missed the recovery do not know.
 const Foreign Kind = 1 << 17
 
-// From is the sender of a message.
+// From identifies the sender of a message.
 type From struct {
 	ID          string
 	Incarnation uint64
-	Address     string // of its control messages
-	ClusterID   string // empty: it is in none
-	Epoch       uint64 // of the catalog as it knows it, maybe an old one
+	Address     string // the sender's control address
+	ClusterID   string // empty if the sender has not joined a cluster
+	Epoch       uint64 // the latest catalog epoch that the sender knew
 }
 
-// Config says who this node is. The functions may be called from any goroutine at
-// any time.
+// Config configures a Transport. Its functions must be safe to call from any goroutine at any time.
 type Config struct {
-	// Bind is the address to listen at, empty: all of them. Port 0: any free one.
+	// Bind is the address to listen on, or "" for all interfaces. If Port is 0, any free port is used.
 	Bind string
 	Port int
-	// Advertise is the name or address that others reach this node at, empty: Bind.
+	// Advertise is the host name or address at which other nodes reach this one. It defaults to Bind.
 	Advertise string
-	// ClusterID is empty as long as the node is in no cluster.
+	// ClusterID returns the node's cluster ID, or "" if it has not joined a cluster.
 	ClusterID func() string
-	// Self is this node's identity, never empty, at most 64 bytes, and which start of its process
-	// this is.
+	// Self returns the node's ID, which must be 1 to 64 bytes long, and its incarnation.
 	Self  func() (id string, incarnation uint64)
 	Epoch func() uint64
 	// Secret authenticates every connection, with or without TLS.
@@ -68,8 +65,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Transport sends and receives control messages. Its methods may be called from
-// any goroutine.
+// Transport sends and receives control messages. It is safe for concurrent use.
 type Transport struct {
 	config  Config
 	addr    string
@@ -79,39 +75,39 @@ type Transport struct {
 	guard   *connGuard
 	control *actor.PID
 
-	ctx    context.Context // ends with Stop
+	ctx    context.Context // cancelled by Stop
 	cancel context.CancelFunc
-	// stopping is held for reading while Proto.Actor is given a message: its remote
-	// panics if it is used after it was stopped.
+	// stopping is read-locked while a message is passed to Proto.Actor, whose remote package panics if it is used after
+	// shutdown.
 	stopping     sync.RWMutex
 	stopped      bool
-	done         chan struct{} // closed when Stop has ended
+	done         chan struct{} // closed when Stop has finished
 	running      sync.WaitGroup
-	handlerSlots chan struct{} // one for each request that may be answered at a time
+	handlerSlots chan struct{} // semaphore that limits concurrent request handlers
 
 	peers                    peers
 	requests                 pendingRequests
 	handlers                 handlers
-	replayFilter             replayFilter // the control actor's own
+	replayFilter             replayFilter // accessed only by the control actor
 	inbox                    inbox
 	sequence                 atomic.Uint64
 	refused, dropped, panics atomic.Uint64
-	lastRefusalLog           atomic.Int64 // when a refusal was logged last
-	startedAt                time.Time    // reported counts from it
+	lastRefusalLog           atomic.Int64 // nanoseconds since startedAt
+	startedAt                time.Time
 }
 
-// Start opens the port. Messages of kinds without a handler are refused. Start sets the address of the actor
-// system, which should have no actors yet.
+// Start opens the control port. Messages of a kind that has no handler are refused. Start sets the address of the actor
+// system, which should not have any actors yet.
 func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 	host := config.Advertise
 	if host == "" {
 		host = config.Bind
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return nil, errors.New("transport: no address that others can reach this node at")
+		return nil, errors.New("transport: no address to advertise to other nodes")
 	}
 	if id, _ := config.Self(); id == "" || len(id) > maxName {
-		return nil, fmt.Errorf("transport: an identity of %d bytes", len(id))
+		return nil, fmt.Errorf("transport: invalid node ID length %d", len(id))
 	}
 	for attempt := 1; ; attempt++ {
 		port, err := config.Port, error(nil)
@@ -142,8 +138,8 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		t.refuse)
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}
-	// A transport that takes the place of another goes on where time is, so that
-	// what it sends is never taken for copies.
+	// Start the counters at the current time, so that if this transport replaces an earlier one its messages are not
+	// mistaken for duplicates.
 	t.sequence.Store(uint64(t.startedAt.UnixNano()))
 	t.requests.next = uint64(t.startedAt.UnixNano())
 	t.lastRefusalLog.Store(-int64(refusalLogInterval))
@@ -167,7 +163,7 @@ func (t *Transport) isOwnAddr(addr string) bool {
 	return slices.ContainsFunc(own, net.ParseIP(host).Equal)
 }
 
-// freePort returns a port that was free just now.
+// freePort returns a port that was free at the time of the call.
 func freePort(bind string) (int, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort(bind, "0"))
 	if err != nil {
@@ -177,7 +173,7 @@ func freePort(bind string) (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
-// start starts Proto.Actor's remote and the actor that everything is for.
+// start starts Proto.Actor's remote server and the control actor.
 func (t *Transport) start() (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -194,7 +190,7 @@ func (t *Transport) start() (err error) {
 		remote.WithServerOptions(t.serverOptions()...),
 		remote.WithDialOptions(t.dialOptions()...),
 		remote.WithEndpointWriterBatchSize(maxBatch),
-		remote.WithEndpointWriterQueueSize(maxBatch), // it grows
+		remote.WithEndpointWriterQueueSize(maxBatch), // initial size; the queue grows as needed
 		func(c *remote.Config) { c.MaxRetryCount = 1 })
 	r := remote.NewRemote(t.system, config)
 	startRemote(r, t.system, config)
@@ -206,8 +202,8 @@ func (t *Transport) start() (err error) {
 	return err
 }
 
-// failure is what Proto.Actor panicked with, which wraps no cause: that the port is
-// taken is all that somebody can do something about.
+// panicError converts a panic from Proto.Actor into an error. The panic does not wrap its cause, so panicError restores
+// EADDRINUSE, the only cause that a caller can act on.
 func panicError(panicked any) error {
 	text := fmt.Sprint(panicked)
 	if taken := syscall.EADDRINUSE; strings.HasSuffix(text, taken.Error()) {
@@ -216,24 +212,24 @@ func panicError(panicked any) error {
 	return errors.New(text)
 }
 
-// Addr returns the host:port that others reach this node at.
+// Addr returns the host:port at which other nodes reach this one.
 func (t *Transport) Addr() string { return t.addr }
 
-// Port returns the port.
+// Port returns the port that the transport listens on.
 func (t *Transport) Port() int { return t.port }
 
-// Refused returns how many connections, frames and messages were refused.
+// Refused returns the number of refused connections, frames and messages.
 func (t *Transport) Refused() uint64 { return t.refused.Load() }
 
-// Dropped returns how many messages were lost at this node: to peers that are down,
-// cannot be reached or do not keep up, and as this node's handlers did not.
+// Dropped returns the number of messages that this node has dropped, either because a peer was down, unreachable or too
+// slow, or because the local handlers fell behind.
 func (t *Transport) Dropped() uint64 { return t.dropped.Load() }
 
-// Panics returns how many handlers have panicked.
+// Panics returns the number of panics in handlers.
 func (t *Transport) Panics() uint64 { return t.panics.Load() }
 
-// Stop closes the port and all connections. Requests under way fail; it returns
-// when the handlers of others' requests have. No handler may call it.
+// Stop closes the port and all connections, fails pending requests, and waits for running request handlers to return.
+// It must not be called from a handler.
 func (t *Transport) Stop() {
 	t.stopping.Lock()
 	first := !t.stopped
@@ -246,9 +242,8 @@ func (t *Transport) Stop() {
 	<-t.done
 }
 
-// shut ends what start has started. Proto.Actor's own graceful shutdown is not
-// asked: it may send on a closed channel and waits ten seconds for streams that
-// never end.
+// shutdown undoes start. It avoids Proto.Actor's graceful shutdown, which may send on a closed channel and waits ten
+// seconds for streams that never end.
 func (t *Transport) shutdown() {
 	t.cancel()
 	t.requests.fail(nil, ErrStopped)
@@ -262,16 +257,16 @@ func (t *Transport) shutdown() {
 	t.running.Wait()
 }
 
-// refuse counts a refusal, and logs it if reportEvery has passed since the last one.
+// refuse counts refused input, and logs it at most once per refusalLogInterval.
 func (t *Transport) refuse(what, from string, err error) {
 	if t.ctx.Err() != nil {
-		return // connections that end with the port
+		return // Connections are expected to fail during shutdown.
 	}
 	total := t.refused.Add(1)
 	now := int64(time.Since(t.startedAt))
 	last := t.lastRefusalLog.Load()
 	if now-last >= int64(refusalLogInterval) && t.lastRefusalLog.CompareAndSwap(last, now) {
-		t.config.Logger.Warn("refused on the port of control messages",
-			"what", what, "from", from, "why", err, "refused so far", total)
+		t.config.Logger.Warn("input refused on control port",
+			"what", what, "from", from, "why", err, "total", total)
 	}
 }

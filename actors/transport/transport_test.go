@@ -31,7 +31,7 @@ const (
 
 var incarnations atomic.Uint64
 
-// node is a Transport with handlers and what they have received.
+// node is a Transport with test handlers that record what they receive.
 type node struct {
 	*Transport
 	system *actor.ActorSystem
@@ -40,7 +40,7 @@ type node struct {
 	log    *logs
 }
 
-// logs keeps what is logged.
+// logs collects log output for inspection.
 type logs struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -58,7 +58,7 @@ func (l *logs) String() string {
 	return l.text.String()
 }
 
-// start starts a node on loopback; change may change its configuration.
+// start starts a node on loopback. change, if not nil, modifies its configuration.
 func start(t testing.TB, name string, change func(*Config)) *node {
 	t.Helper()
 	n := &node{notes: make(chan string, 1<<17), from: make(chan From, 1<<17), log: &logs{}}
@@ -101,7 +101,7 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 	return n
 }
 
-// within is a context that no test that goes well waits for.
+// testContext returns a context whose timeout no passing test reaches.
 func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	t.Cleanup(cancel)
@@ -114,12 +114,12 @@ func (n *node) note(t testing.TB) string {
 	case s := <-n.notes:
 		return s
 	case <-time.After(20 * time.Second):
-		t.Fatal("no message has come")
+		t.Fatal("no message arrived")
 		return ""
 	}
 }
 
-// echo asks until it is answered.
+// echo sends echo requests until one succeeds.
 func (n *node) echo(t testing.TB, addr string) {
 	t.Helper()
 	var err error
@@ -130,27 +130,27 @@ func (n *node) echo(t testing.TB, addr string) {
 		cancel()
 		if err == nil {
 			if string(got) != "hello" {
-				t.Fatalf("the echo is %q", got)
+				t.Fatalf("echo returned %q", got)
 			}
 			return
 		}
 	}
-	t.Fatalf("%s does not answer: %v", addr, err)
+	t.Fatalf("%s did not respond: %v", addr, err)
 }
 
-// eventually waits for what must become true.
+// eventually waits until holds returns true.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for until := time.Now().Add(20 * time.Second); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(until) {
-			t.Fatalf("it does not come to this: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
 func TestMessagesArriveInOrder(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	const count = 3000 // less than may be queued
+	const count = 3000 // below MaxQueued
 	for i := range count {
 		a.Send(b.Addr(), kindNote, binary.BigEndian.AppendUint32(nil, uint32(i)))
 	}
@@ -193,10 +193,10 @@ func TestRequests(t *testing.T) {
 	wg.Wait()
 	var remote *RemoteError
 	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) || remote.Text != "of mine" {
-		t.Errorf("the handler's error arrives as %v", err)
+		t.Errorf("the handler's error arrived as %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), 99, nil); !errors.As(err, &remote) || b.Refused() != 1 {
-		t.Errorf("an unknown kind: %v, refused %d", err, b.Refused())
+		t.Errorf("unknown kind: %v, refused %d", err, b.Refused())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
@@ -204,18 +204,18 @@ func TestRequests(t *testing.T) {
 		t.Errorf("past the deadline: %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload)); err != nil {
-		t.Errorf("the largest payload: %v", err)
+		t.Errorf("largest payload: %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a payload too large: %v", err)
+		t.Errorf("oversized payload: %v", err)
 	}
 	for _, addr := range []string{"", "host", "host:", ":7", "host:0", "host:70000", strings.Repeat("h", 300) + ":1"} {
 		if _, err := a.Request(testContext(t), addr, kindEcho, nil); err == nil {
-			t.Errorf("%q is an address", addr)
+			t.Errorf("address %q was accepted", addr)
 		}
 	}
 	if a.requests.count() != 0 {
-		t.Errorf("%d requests are still open", a.requests.count())
+		t.Errorf("%d requests are still pending", a.requests.count())
 	}
 }
 
@@ -240,12 +240,12 @@ func TestTooManyRequests(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "ten too many are refused", func() bool { return ended.Load() == 10 && busy.Load() == 10 })
+	eventually(t, "the ten excess requests are refused", func() bool { return ended.Load() == 10 && busy.Load() == 10 })
 	cancel()
 	wg.Wait()
 }
 
-// TestHandlerPanics: a handler that panics costs its message, nothing else.
+// TestHandlerPanics verifies that a panic in a handler affects only its own message.
 func TestHandlerPanics(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	b.Handle(50, func(From, []byte) { panic("of a message") })
@@ -261,7 +261,7 @@ func TestHandlerPanics(t *testing.T) {
 	}
 }
 
-// TestHandlersDoNotKeepUp: what waits for a handler that hangs is bounded.
+// TestInboxIsBounded verifies that messages are dropped while a handler is blocked.
 func TestInboxIsBounded(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	resume := make(chan struct{})
@@ -275,15 +275,15 @@ func TestInboxIsBounded(t *testing.T) {
 	from := b.Dropped()
 	b.Send(b.Addr(), 51, nil)
 	if waiting := b.inbox.waiting.Load(); waiting > MaxInbox+maxBatch || b.Dropped() == from {
-		t.Errorf("%d messages wait", waiting)
+		t.Errorf("%d messages are queued", waiting)
 	}
 	close(resume)
 	b.Handle(51, func(From, []byte) {})
 	a.echo(t, b.Addr())
 }
 
-// TestClosedPort: a request to a port where nobody listens fails at once. Proto.Actor
-// itself hangs for ten seconds.
+// TestClosedPort verifies that a request to a closed port fails immediately. Proto.Actor alone would hang for ten
+// seconds.
 func TestClosedPort(t *testing.T) {
 	a := start(t, "a", nil)
 	port, err := freePort("127.0.0.1")
@@ -302,8 +302,7 @@ func TestClosedPort(t *testing.T) {
 	eventually(t, "all messages are counted as dropped", func() bool { return a.Dropped() >= 100 })
 }
 
-// TestPeerComesBack kills a peer's port and starts another system there, again and
-// again: it is reached each time.
+// TestPeerRestarts repeatedly restarts a peer on the same port, and verifies that it is reachable each time.
 func TestPeerRestarts(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	for range 4 {
@@ -312,11 +311,11 @@ func TestPeerRestarts(t *testing.T) {
 		addr, port := b.Addr(), b.Port()
 		b.Stop()
 		if _, err := a.Request(testContext(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
-			t.Errorf("while it is away: %v", err)
+			t.Errorf("request while the peer is stopped: %v", err)
 		}
 		b = start(t, "b", func(c *Config) { c.Port = port })
 		if b.Addr() != addr {
-			t.Fatalf("%s, not %s", b.Addr(), addr)
+			t.Fatalf("got address %s, want %s", b.Addr(), addr)
 		}
 	}
 	a.echo(t, b.Addr())
@@ -333,36 +332,35 @@ func TestMarkDown(t *testing.T) {
 		_, err := a.Request(testContext(t), b.Addr(), kindHang, nil)
 		pending <- err
 	}()
-	eventually(t, "the request is under way", func() bool { return a.requests.count() == 1 && len(b.handlerSlots) == 1 })
+	eventually(t, "the request is in flight", func() bool { return a.requests.count() == 1 && len(b.handlerSlots) == 1 })
 	a.MarkDown(b.Addr())
 	if err := <-pending; !errors.Is(err, ErrDown) && !errors.Is(err, ErrUnreachable) {
-		t.Errorf("the pending request: %v", err)
+		t.Errorf("pending request: %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrDown) {
-		t.Errorf("a new request: %v", err)
+		t.Errorf("new request: %v", err)
 	}
 	before := a.Dropped()
 	a.Send(b.Addr(), kindNote, nil)
 	if a.Dropped() != before+1 {
-		t.Error("a message to a peer that is down is not counted")
+		t.Error("a message to a down peer was not counted as dropped")
 	}
-	// Who is marked down is answered, else it could never become a member again.
+	// A peer that is marked down still gets responses, because it could never rejoin otherwise.
 	b.echo(t, a.Addr())
 	a.MarkUp(b.Addr())
 	a.echo(t, b.Addr())
-	a.MarkDown(a.Addr()) // nobody is down to itself
+	a.MarkDown(a.Addr()) // Marking the local address down has no effect.
 	a.echo(t, a.Addr())
 	a.MarkDown("nonsense")
 	a.MarkUp("nonsense")
 }
 
-// proxy is a name of its own for a node's port, through which bytes are recorded
-// and can be held up.
+// proxy forwards to a node's port from a different address. It records the traffic and can pause it.
 type proxy struct {
 	net.Listener
 	hold     atomic.Bool
 	mu       sync.Mutex
-	recorded [][]byte // by who connected, a connection each
+	recorded [][]byte // the bytes that the client sent on each connection
 	opened   []net.Conn
 }
 
@@ -428,7 +426,7 @@ func (p *proxy) close() {
 	p.cut()
 }
 
-// cut ends all connections.
+// cut closes all connections.
 func (p *proxy) cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -438,46 +436,46 @@ func (p *proxy) cut() {
 	p.opened = nil
 }
 
-// TestPeerDoesNotRead: what waits for a peer is bounded, Send does not block, and
-// once the peer reads again it is served.
+// TestPeerDoesNotRead verifies that the send queue is bounded, that Send does not block, and that delivery resumes when
+// the peer reads again.
 func TestPeerDoesNotRead(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	p := newProxy(t, b.Addr())
 	addr := p.Addr().String()
-	a.echo(t, addr) // under another name than its own
+	a.echo(t, addr) // through an address that the node does not advertise
 	p.hold.Store(true)
 	payload := bytes.Repeat([]byte("x"), 64<<10)
 	const sent = 600
-	for range sent { // 38 MB, more than all buffers hold
+	for range sent { // 38 MB, more than all buffers can hold
 		a.Send(addr, kindNote, payload)
 	}
 	if a.Dropped() == 0 {
-		t.Error("nothing is dropped")
+		t.Error("no message was dropped")
 	}
 	to, _ := a.peer(addr)
 	to.mu.Lock()
 	queued, size := to.queued, to.queuedBytes
 	to.mu.Unlock()
 	if queued == 0 || queued > MaxQueued || size > MaxQueuedBytes {
-		t.Errorf("%d messages of %d bytes wait", queued, size)
+		t.Errorf("%d messages of %d bytes are queued", queued, size)
 	}
 	p.hold.Store(false)
 	for range sent - int(a.Dropped()) {
 		b.note(t)
 	}
 	a.echo(t, addr)
-	eventually(t, "nothing waits", func() bool {
+	eventually(t, "the queue is empty", func() bool {
 		to.mu.Lock()
 		defer to.mu.Unlock()
 		return to.queued == 0 && to.queuedBytes == 0
 	})
-	// Marked down while it does not read, its connection ends, and is made anew.
+	// Marking a stalled peer down closes its connection, and a new one is opened later.
 	p.hold.Store(true)
 	for range sent {
 		a.Send(addr, kindNote, payload)
 	}
 	a.MarkDown(addr)
-	eventually(t, "nothing waits for who is down", func() bool {
+	eventually(t, "the down peer's queue is empty", func() bool {
 		to.mu.Lock()
 		defer to.mu.Unlock()
 		return to.queued == 0 && to.stream == nil
@@ -487,8 +485,7 @@ func TestPeerDoesNotRead(t *testing.T) {
 	a.echo(t, addr)
 }
 
-// TestLinkIsCut cuts connections while requests are made: each ends, and soon they
-// succeed again.
+// TestConnectionIsCut closes connections during requests. Every request must return, and later ones must succeed.
 func TestConnectionIsCut(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	p := newProxy(t, b.Addr())
@@ -514,50 +511,50 @@ func TestClusterIDIsChecked(t *testing.T) {
 
 	var remote *RemoteError
 	if _, err := other.Request(testContext(t), a.Addr(), kindJoining, nil); !errors.As(err, &remote) || !strings.Contains(err.Error(), "cluster one") {
-		t.Errorf("a foreigner's request: %v", err)
+		t.Errorf("request from another cluster: %v", err)
 	}
 	if _, err := joiner.Request(testContext(t), a.Addr(), kindEcho, nil); !errors.As(err, &remote) {
-		t.Errorf("a guest's request of a kind for members: %v", err)
+		t.Errorf("members-only request from a non-member: %v", err)
 	}
 	other.Send(a.Addr(), kindNote, []byte("foreign"))
-	eventually(t, "three refusals", func() bool { return a.Refused() == 3 })
+	eventually(t, "three messages are refused", func() bool { return a.Refused() == 3 })
 	if got, err := joiner.Request(testContext(t), a.Addr(), kindJoining, []byte("let me in")); err != nil || string(got) != "let me in" {
-		t.Errorf("a guest's request: %q, %v", got, err)
+		t.Errorf("Joining request from a non-member: %q, %v", got, err)
 	}
 	joiner.Send(a.Addr(), kindJoining, []byte("a guest's"))
 	if got := a.note(t); got != "a guest's" {
-		t.Errorf("%q arrived", got)
+		t.Errorf("received %q", got)
 	}
-	a.echo(t, joiner.Addr()) // who is in no cluster yet listens to all
-	if !strings.Contains(a.log.String(), "another cluster") {
-		t.Errorf("it is not logged: %s", a.log)
+	a.echo(t, joiner.Addr()) // A node without a cluster accepts messages from any cluster.
+	if !strings.Contains(a.log.String(), "wrong cluster") {
+		t.Errorf("the refusal was not logged: %s", a.log)
 	}
 }
 
 func TestStartRejectsBadConfig(t *testing.T) {
 	a := start(t, "a", nil)
 	for name, change := range map[string]func(*Config){
-		"a port in use":         func(c *Config) { c.Port = a.Port() },
-		"no address":            func(c *Config) { c.Bind = "" },
-		"an address of nobody":  func(c *Config) { c.Bind = "0.0.0.0" },
-		"an address of no node": func(c *Config) { c.Bind = "192.0.2.1" },
-		"no identity":           func(c *Config) { c.Self = func() (string, uint64) { return "", 1 } },
+		"port in use":         func(c *Config) { c.Port = a.Port() },
+		"no address":          func(c *Config) { c.Bind = "" },
+		"unspecified address": func(c *Config) { c.Bind = "0.0.0.0" },
+		"non-local address":   func(c *Config) { c.Bind = "192.0.2.1" },
+		"no node ID":          func(c *Config) { c.Self = func() (string, uint64) { return "", 1 } },
 	} {
 		config := a.config
 		config.Port = 0
 		change(&config)
 		if tr, err := Start(system.New(config.Logger), config); err == nil {
 			tr.Stop()
-			t.Errorf("%s: it starts", name)
+			t.Errorf("%s: Start succeeded", name)
 		}
 	}
-	// Another process may have been quicker to take a port that was free just now: the
-	// same system then starts on the next.
+	// Another process may take a port just after it was found free, so the same actor system must be able to start on
+	// another.
 	taken := a.config
 	taken.Port = a.Port()
 	sys := system.New(taken.Logger)
 	if _, err := Start(sys, taken); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Errorf("a port in use: %v", err)
+		t.Errorf("port in use: %v", err)
 	}
 	taken.Port, taken.Self = 0, func() (string, uint64) { return "c", 99 }
 	c, err := Start(sys, taken)
@@ -575,12 +572,12 @@ func TestStartRejectsBadConfig(t *testing.T) {
 	a.echo(t, fmt.Sprint("127.0.0.1:", b.Port()))
 }
 
-// TestStopLeavesNothing: no goroutine survives Stop, whatever was under way.
+// TestStopLeaksNoGoroutines verifies that no goroutine survives Stop, whatever is in progress.
 func TestStopLeaksNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	func() {
 		a, b := start(t, "a", nil), start(t, "b", nil)
-		silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and says nothing
+		silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -599,13 +596,13 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 			_, err := a.Request(context.Background(), b.Addr(), kindHang, nil)
 			pending <- err
 		}()
-		eventually(t, "the request is under way", func() bool { return len(b.handlerSlots) == 1 })
+		eventually(t, "the request is in flight", func() bool { return len(b.handlerSlots) == 1 })
 		a.Stop()
 		if err := <-pending; !errors.Is(err, ErrStopped) {
-			t.Errorf("the pending request: %v", err)
+			t.Errorf("pending request: %v", err)
 		}
 		if _, err := a.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrStopped) {
-			t.Errorf("a request after Stop: %v", err)
+			t.Errorf("request after Stop: %v", err)
 		}
 		a.Send(b.Addr(), kindNote, nil)
 		b.Stop()

@@ -13,34 +13,32 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// A corpus file is a list of steps, a line each:
+// TestCorpus runs the attacks in testdata. A corpus file has one step per line:
 //
-//	# why                 a comment
-//	open                  goes on with a new connection
-//	raw "BYTES"           sends bytes, written as a Go string
-//	cmd WORD …            sends a command; a word in quotes is a Go string
-//	fill N                sends N times the byte x
-//	times N STEP          does a step N times
-//	flood N STEP          sends a step N times, as far as the node takes it, while
-//	                      the script goes on
-//	each STEP             does a raw step once for every beginning of its bytes,
-//	                      on a connection each, and closes that
-//	slowly STEP           sends a raw step a byte at a time
-//	read                  reads a reply, or the end
-//	error TEXT            reads a reply, which must be an error that contains TEXT
-//	reply TEXT            reads a reply, which must be TEXT after its type byte
-//	closed                reads until the node closes the connection
-//	other WORD …          sends a command as another client and reads the reply
-//	until TEXT WORD …     sends a command as another client until TEXT is in the reply
-//	half                  says that nothing more will be sent
-//	kill                  resets the connection
+//	# text             is a comment
+//	open               switches to a new connection
+//	raw "BYTES"        sends bytes, written as a Go string
+//	cmd ARG …          sends a command; a quoted argument is a Go string
+//	fill N             sends the byte x N times
+//	times N STEP       repeats a step N times
+//	flood N STEP       sends a step N times in the background, for as long as the node accepts it
+//	each STEP          sends every prefix of a raw step on its own connection, then closes it
+//	slowly STEP        sends a raw step one byte at a time
+//	read               reads a reply or EOF
+//	error TEXT         reads a reply, which must be an error containing TEXT
+//	reply TEXT         reads a reply, which must equal TEXT after its type byte
+//	closed             reads until the node closes the connection
+//	other ARG …        sends a command from another client and reads the reply
+//	until TEXT ARG …   repeats a command from another client until the reply contains TEXT
+//	half               closes the write side of the connection
+//	kill               resets the connection
 //
-// Replies that are not read stay unread. A WORD of the form @N*TEXT is TEXT, N times.
+// Replies are read only by the steps that say so. An ARG of the form @N*TEXT is TEXT repeated N times.
 
 func TestCorpus(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatal("no corpus: ", err)
+		t.Fatal("no corpus files: ", err)
 	}
 	n := startNode(t)
 	for _, file := range files {
@@ -63,7 +61,7 @@ func TestCorpus(t *testing.T) {
 	}
 }
 
-// script is a corpus file that is being carried out.
+// script holds the state of a running corpus file.
 type script struct {
 	t    *testing.T
 	node *node
@@ -93,7 +91,7 @@ func (s *script) step(line string) {
 	case "flood":
 		count, what, _ := strings.Cut(rest, " ")
 		a, b := s.a, bytes.Repeat(s.payload(what), s.number(count))
-		s.floods.Go(func() { _, _ = a.Write(b) }) // ends at the latest when a is closed
+		s.floods.Go(func() { _, _ = a.Write(b) }) // returns when a is closed, if not sooner
 		s.flooding = append(s.flooding, a)
 	case "each":
 		b := s.payload(rest)
@@ -122,7 +120,7 @@ func (s *script) step(line string) {
 	}
 }
 
-// times does a step often; bytes are sent in large pieces.
+// repeat runs a step n times. Steps that send bytes are combined into large writes.
 func (s *script) repeat(n int, step string) {
 	verb, _, _ := strings.Cut(step, " ")
 	if verb != "raw" && verb != "cmd" {
@@ -150,7 +148,7 @@ func (s *script) expectReply(verb, text string) {
 	}
 	line, err := s.a.in.ReadString('\n')
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		s.fail("no answer in time")
+		s.fail("timed out waiting for a reply")
 	} else if err != nil {
 		s.a.closed = true
 		line = "(closed)"
@@ -158,13 +156,13 @@ func (s *script) expectReply(verb, text string) {
 	line = strings.TrimSpace(line)
 	switch {
 	case verb == "error" && !(strings.HasPrefix(line, "-") && strings.Contains(line, text)):
-		s.fail("got %q, want an error with %q", line, text)
+		s.fail("got %q, want an error containing %q", line, text)
 	case verb == "reply" && (line == "" || line[1:] != text):
 		s.fail("got %q, want %q", line, text)
 	}
 }
 
-// bytes returns what a sending step sends.
+// payload returns the bytes that a raw, fill or cmd step sends.
 func (s *script) payload(step string) []byte {
 	verb, rest, _ := strings.Cut(step, " ")
 	switch verb {
@@ -183,7 +181,7 @@ func (s *script) payload(step string) []byte {
 		}
 		return client.Command(args...)
 	}
-	s.fail("%q sends nothing", verb)
+	s.fail("step %q does not send anything", verb)
 	return nil
 }
 
@@ -195,7 +193,7 @@ func (s *script) number(text string) int {
 	return n
 }
 
-// words splits a command.
+// splitArgs splits a command into its arguments.
 func splitArgs(s *script, line string) (list []string) {
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
 		if quoted, err := strconv.QuotedPrefix(line); err == nil {

@@ -1,10 +1,8 @@
-// Package badinput attacks a node with what no client should send: malformed
-// and endless requests, numbers at and beyond their bounds, counts that lie, keys
-// named twice, patterns and scripts that explode, clients that die.
+// Package badinput tests a node against hostile input: malformed and unterminated requests, numbers at and beyond their
+// limits, incorrect counts, duplicate keys, pathological patterns and scripts, and clients that disconnect abruptly.
 //
-// What is fixed stands in testdata, a file an attack, in the small language that
-// corpus_test.go describes; what is generated (every numeric argument of every
-// command, from the node's own COMMAND DOCS) stands in Go. After each attack the
-// node must answer another client, must not have recovered from a panic, and must
-// not have grown by more than a bound.
+// Fixed attacks are stored in testdata, one per file, in the small language documented on TestCorpus. Generated
+// attacks, which cover every numeric argument of every command in the node's own COMMAND DOCS, are written in Go. After
+// each attack the node must still respond to another client, must not have recovered from a panic, and must have kept
+// its memory growth within a fixed limit.
 package badinput

@@ -8,8 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// numbers are what stands where a number is expected. None of them makes a sane
-// command take much memory or time.
+// boundaryNumbers are substituted for numeric arguments. None of them should make a command use much memory or time.
 var boundaryNumbers = []string{
 	"-1", "0", "-0", "+1", "01", "1.5", "1e3", "0x10", " 1", "1 ", "", "-",
 	"9223372036854775807", "-9223372036854775808", "9223372036854775808", "-9223372036854775809",
@@ -18,21 +17,21 @@ var boundaryNumbers = []string{
 	strings.Repeat("9", 400), "-" + strings.Repeat("9", 400), "0." + strings.Repeat("0", 400) + "1", "1\x00", "\xff",
 }
 
-// apart are the commands that are not for this test: they end the connection or
-// the node, change what it takes, or make it wait on purpose.
+// skippedCommands are not tested, because they close the connection, stop the node, change what it accepts, or block on
+// purpose.
 var skippedCommands = map[string]bool{
 	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true, "reset": true,
 	"client|reply": true, "client|kill": true, "client|pause": true, "config|set": true, "script|kill": true,
 	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true, "sync": true, "psync": true,
 }
 
-// TestNumbersOfEveryCommand gives each numeric argument of each command values
-// at its bounds and beyond. What the arguments are, the node itself tells.
+// TestNumericArgumentBounds sends values at and beyond the limits for every numeric argument of every command. It gets
+// the arguments from the node's COMMAND DOCS.
 func TestNumericArgumentBounds(t *testing.T) {
 	n := startNode(t)
 	commands := parseCommandDocs(n.do(t, "COMMAND", "DOCS"))
 	if len(commands) < 100 {
-		t.Fatalf("COMMAND DOCS tells of %d commands", len(commands))
+		t.Fatalf("COMMAND DOCS lists only %d commands", len(commands))
 	}
 	tried := 0
 	for _, c := range commands {
@@ -46,10 +45,10 @@ func TestNumericArgumentBounds(t *testing.T) {
 			n.checkHealthy(t)
 		})
 	}
-	t.Logf("%d requests of %d commands", tried, len(commands))
+	t.Logf("sent %d requests for %d commands", tried, len(commands))
 }
 
-// try sends the requests, each on a fresh key.
+// sendRequests sends the requests, recreating the key before each one.
 func (n *node) sendRequests(t *testing.T, c *documentedCommand, requests [][]byte) {
 	t.Helper()
 	var all bytes.Buffer
@@ -59,7 +58,7 @@ func (n *node) sendRequests(t *testing.T, c *documentedCommand, requests [][]byt
 		}
 		all.Write(r)
 		if c.mayBlock() {
-			// Some wait for ever: each on its own connection, which hangs up.
+			// A request may block forever, so send each on its own connection and then disconnect.
 			a := n.newAttacker(t)
 			a.send(all.Bytes())
 			a.CloseWrite()
@@ -80,7 +79,7 @@ func (n *node) sendRequests(t *testing.T, c *documentedCommand, requests [][]byt
 	a.Close()
 }
 
-// documentedCommand is one command of COMMAND DOCS.
+// documentedCommand is one entry of COMMAND DOCS.
 type documentedCommand struct {
 	name, group string
 	args        []argument
@@ -92,7 +91,7 @@ type argument struct {
 	args               []argument
 }
 
-// fields returns the values of a reply's pairs by their names.
+// fields converts a reply of name-value pairs to a map.
 func fields(v client.Value) map[string]client.Value {
 	m := map[string]client.Value{}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
@@ -128,12 +127,12 @@ func parseArguments(v client.Value) (list []argument) {
 	return list
 }
 
-// waits tells whether the command may make its client wait.
+// mayBlock reports whether the command can block its client.
 func (c *documentedCommand) mayBlock() bool {
 	return strings.HasPrefix(c.name, "b") && c.group != "bitmap" || strings.HasPrefix(c.name, "xread")
 }
 
-// keys are the commands that make key "k" what the group works on.
+// setupCommands returns the commands that recreate key "k" with the type that the command's group expects.
 func (c *documentedCommand) setupCommands() [][][]byte {
 	create := map[string]string{
 		"string": "SET k 10", "bitmap": "SET k 10", "generic": "SET k 10", "list": "RPUSH k 1 2 3", "set": "SADD k 1 2 3",
@@ -149,7 +148,7 @@ func (c *documentedCommand) setupCommands() [][][]byte {
 	return list
 }
 
-// requests are the forms of the command, with each number once at each value.
+// requests returns every form of the command, with each numeric argument set to each of boundaryNumbers in turn.
 func (c *documentedCommand) requests() (list [][]byte) {
 	for _, form := range forms(c.args) {
 		args := append(strings.Split(c.name, "|"), form...)
@@ -170,10 +169,10 @@ func (c *documentedCommand) requests() (list [][]byte) {
 	return list
 }
 
-// number marks the place of a numeric argument in a form.
+// numberPlaceholder marks the position of a numeric argument in a form.
 const numberPlaceholder = "\x00number"
 
-// encode writes a form with one number replaced by value and all others sane.
+// encode encodes a form, with value at index at and 1 for all other numeric arguments.
 func encode(form []string, at int, value string) []byte {
 	args := make([][]byte, len(form))
 	for i, word := range form {
@@ -188,18 +187,18 @@ func encode(form []string, at int, value string) []byte {
 	return client.Command(args...)
 }
 
-// maxForms bounds the forms of a command: what options do in threes adds little.
+// maxForms limits the number of forms per command, because combinations of three or more options add little coverage.
 const maxForms = 40
 
-// forms returns the words of arguments without any option, with each option
-// alone, with each alternative, and with everything.
+// forms returns the argument lists to test: without options, with each option alone, with each alternative, and with
+// all options.
 func forms(args []argument) [][]string {
 	all := [][]string{nil}
 	for _, a := range args {
 		var next [][]string
 		for i, before := range all {
 			for j, suffix := range a.forms() {
-				// Every form goes on in the first way, and the first in every way.
+				// Extend every form with the first variant, and the first and last forms with every variant.
 				if i == 0 || j == 0 || i == len(all)-1 {
 					next = append(next, append(before[:len(before):len(before)], suffix...))
 				}
@@ -245,6 +244,6 @@ func (a *argument) values() (list [][]string) {
 		}
 		return list
 	}
-	// Strings are often numbers too: increments, bounds, fields of CLIENT.
+	// String arguments are often parsed as numbers too, such as increments, range bounds and CLIENT fields.
 	return [][]string{{numberPlaceholder}, {"text"}}
 }

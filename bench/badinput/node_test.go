@@ -16,19 +16,18 @@ import (
 )
 
 const (
-	// patience is how long what must happen may take on a loaded machine.
+	// waitTimeout is how long to wait for an expected event, allowing for a loaded machine.
 	waitTimeout = 30 * time.Second
-	// maxGrowth is how much memory the attacks may make the node hold, in bytes:
-	// a script may have 256 MB live, and Go's collector lets the heap double. What
-	// is attacked here would take gigabytes if it were not bounded.
+	// maxGrowth is the number of bytes by which the attacks may increase the node's memory. A script may keep 256 MB
+	// live, and Go's garbage collector lets the heap double. Without limits, these attacks would use gigabytes.
 	maxGrowth = 640 << 20
 )
 
 // node is the process under attack.
 type node struct {
 	*target.Server
-	observer   *client.Conn // the client that must not notice
-	initialRSS int64        // before any attack
+	observer   *client.Conn // a well-behaved client that must be unaffected
+	initialRSS int64        // resident bytes before any attack
 }
 
 func startNode(t *testing.T) *node {
@@ -44,24 +43,23 @@ func startNode(t *testing.T) *node {
 	return n
 }
 
-// check is made after each attack.
+// checkHealthy verifies the state of the node after an attack.
 func (n *node) checkHealthy(t *testing.T) {
 	t.Helper()
 	if v := n.do(t, "PING"); v.Kind != client.Simple {
-		t.Errorf("PING was answered with %s", v.Format())
-		n.do(t, "SCRIPT", "KILL") // so that what follows has a node to attack
+		t.Errorf("PING replied %s", v.Format())
+		n.do(t, "SCRIPT", "KILL") // free the node for the remaining attacks
 	}
 	if got := n.info(t, "troupe_recovered_panics"); got != "0" {
-		t.Errorf("%s panics were recovered from:\n%s", got, n.panicLog())
+		t.Errorf("the node recovered from %s panics:\n%s", got, n.panicLog())
 	}
 	if now := n.residentBytes(t); now-n.initialRSS > maxGrowth {
-		t.Errorf("resident memory is %d MB, was %d MB", now>>20, n.initialRSS>>20)
+		t.Errorf("resident memory grew to %d MB from %d MB", now>>20, n.initialRSS>>20)
 	}
 	n.do(t, "FLUSHALL")
 }
 
-// panics returns what the node's log says of panics, with the first lines of
-// each trace.
+// panicLog returns the log lines that mention a panic, including the start of each stack trace.
 func (n *node) panicLog() string {
 	var out strings.Builder
 	for line := range strings.Lines(n.Log()) {
@@ -93,7 +91,7 @@ func (n *node) info(t *testing.T, field string) string {
 	return ""
 }
 
-// resident returns the process's memory in bytes, or 0 where that is not told.
+// residentBytes returns the resident memory of the process, or 0 if /proc is unavailable.
 func (n *node) residentBytes(t *testing.T) int64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.PID))
@@ -107,22 +105,22 @@ func (n *node) residentBytes(t *testing.T) int64 {
 	return pages * int64(os.Getpagesize())
 }
 
-// await waits until a condition holds.
+// await waits until ok returns true.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not in time: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }
 
-// attacker is a client that misbehaves.
+// attacker is a misbehaving client.
 type attacker struct {
 	*net.TCPConn
 	t      *testing.T
 	in     *bufio.Reader
-	closed bool // the node has closed the connection, as it may
+	closed bool // the connection is closed; the node is allowed to close it
 }
 
 func (n *node) newAttacker(t *testing.T) *attacker {
@@ -136,21 +134,21 @@ func (n *node) newAttacker(t *testing.T) *attacker {
 	return &attacker{TCPConn: c.(*net.TCPConn), t: t, in: bufio.NewReader(c)}
 }
 
-// send writes bytes. A node that has closed the connection ends the attack.
+// send writes b. It does nothing once the node has closed the connection.
 func (a *attacker) send(b []byte) {
 	if a.closed {
 		return
 	}
 	if _, err := a.Write(b); err != nil {
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {
-			a.t.Error("the node neither reads nor closes")
+			a.t.Error("the node neither read the request nor closed the connection")
 		}
 		a.closed = true
 	}
 }
 
-// drain reads and drops what the node sends until it closes, or until marker,
-// if there is one.
+// drain discards replies until the node closes the connection or, if marker is not empty, sends a line that contains
+// it.
 func (a *attacker) drain(marker string) {
 	a.t.Helper()
 	for {
@@ -162,14 +160,14 @@ func (a *attacker) drain(marker string) {
 			continue
 		}
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {
-			a.t.Error("the node neither answers nor closes")
+			a.t.Error("the node neither replied nor closed the connection")
 		}
 		a.closed = true
 		return
 	}
 }
 
-// reset closes the connection without a farewell.
+// reset aborts the connection with a TCP reset.
 func (a *attacker) reset() {
 	a.SetLinger(0)
 	a.Close()

@@ -26,12 +26,11 @@ import (
 	streamwire "github.com/troupedb/troupe/shard/wire"
 )
 
-// streams are two nodes of a cluster, and what somebody knows who has read all that
-// they say of it to clients.
+// peerTarget is a two-node cluster, together with everything that an attacker can learn about it as a client.
 type peerTarget struct {
-	*node    // the one under attack
+	*node    // the node under attack
 	status   session.ClusterStatus
-	peerPort int // of the node's streams
+	peerPort int
 	table    *command.Table
 }
 
@@ -50,7 +49,7 @@ func startPeerTarget(t *testing.T) *peerTarget {
 		}
 	}
 	first := target.Start(t, target.Options{Args: append(flags(0), "--bootstrap-expect", "1")})
-	t.Cleanup(first.Kill) // what it would hand over is of no use
+	t.Cleanup(first.Kill) // skip the graceful handoff
 	n := &node{Server: target.Start(t, target.Options{Args: flags(1)})}
 	t.Cleanup(n.Kill)
 	c, err := client.Dial(n.Addr, waitTimeout)
@@ -73,7 +72,7 @@ func startPeerTarget(t *testing.T) *peerTarget {
 	return s
 }
 
-// tableOf returns the commands of a node of this source: who attacks has the program.
+// commandTable returns the command table of this build, because an attacker can be assumed to have the binary.
 func commandTable(t *testing.T) *command.Table {
 	t.Helper()
 	cfg := server.DefaultConfig()
@@ -86,7 +85,7 @@ func commandTable(t *testing.T) *command.Table {
 	return g.Node.Table
 }
 
-// Kinds of frames, as a node reads them.
+// Frame kinds of the peer protocol.
 const (
 	frameHello = iota + 1
 	frameWelcome
@@ -102,7 +101,7 @@ const (
 	frameQueryResponse
 )
 
-// protocol is the version of the streams.
+// protocolVersion is the version of the peer protocol.
 const protocolVersion = 1
 
 func peerFrame(kind byte, id uint64, content []byte) []byte {
@@ -110,7 +109,7 @@ func peerFrame(kind byte, id uint64, content []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// hello is what the other node says first.
+// helloFrame returns the hello frame that the other node would send.
 func (s *peerTarget) helloFrame() []byte {
 	var other session.NodeStatus
 	for _, n := range s.status.Nodes {
@@ -128,7 +127,7 @@ func (s *peerTarget) helloFrame() []byte {
 	return peerFrame(frameHello, protocolVersion, b)
 }
 
-// attack connects to the port for streams.
+// dialPeerPort connects to the node's peer port.
 func (s *peerTarget) dialPeerPort(t *testing.T) *attacker {
 	t.Helper()
 	c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(s.peerPort)))
@@ -141,7 +140,7 @@ func (s *peerTarget) dialPeerPort(t *testing.T) *attacker {
 	return a
 }
 
-// authenticated connects to the port for streams, and proves the cluster secret.
+// dialAuthenticated connects to the peer port and authenticates with the cluster secret.
 func (s *peerTarget) dialAuthenticated(t *testing.T) *attacker {
 	t.Helper()
 	a, self := s.dialPeerPort(t), s.status.Node(s.status.Self)
@@ -155,44 +154,44 @@ func (s *peerTarget) dialAuthenticated(t *testing.T) *attacker {
 	return a
 }
 
-// frame reads a frame.
+// readFrame reads one frame.
 func (a *attacker) readFrame() (kind byte, id uint64, content []byte) {
 	a.t.Helper()
 	var head [4]byte
 	if _, err := io.ReadFull(a.TCPConn, head[:]); err != nil {
-		a.t.Fatal("no frame: ", err)
+		a.t.Fatal("read frame header: ", err)
 	}
 	body := make([]byte, binary.LittleEndian.Uint32(head[:]))
 	if _, err := io.ReadFull(a.TCPConn, body); err != nil {
-		a.t.Fatal("half a frame: ", err)
+		a.t.Fatal("read frame body: ", err)
 	}
 	id, n := binary.Uvarint(body[1:])
 	return body[0], id, body[1+n:]
 }
 
-// intrude says hello as the other node.
+// impersonatePeer completes the handshake as the other node.
 func (s *peerTarget) impersonatePeer(t *testing.T) *attacker {
 	t.Helper()
 	a := s.dialAuthenticated(t)
 	a.send(s.helloFrame())
 	if kind, _, reason := a.readFrame(); kind != frameWelcome || len(reason) > 0 {
-		t.Fatalf("frame %d: %s", kind, reason)
+		t.Fatalf("handshake got frame kind %d: %s", kind, reason)
 	}
 	return a
 }
 
-// ended sends the last bytes and waits for the node to close the connection.
+// sendAndAwaitClose sends b, closes the write side, and waits for the node to close the connection.
 func (a *attacker) sendAndAwaitClose(b []byte) {
 	a.t.Helper()
 	a.send(b)
-	_ = a.CloseWrite() // the node may have closed it already
+	_ = a.CloseWrite() // the node may have closed the connection already
 	if _, err := io.Copy(io.Discard, a.TCPConn); err != nil && strings.Contains(err.Error(), "timeout") {
-		a.t.Error("the node neither answers nor closes")
+		a.t.Error("the node neither replied nor closed the connection")
 	}
 	a.Close()
 }
 
-// own returns a key of the node under attack, and its shard's epoch.
+// localKey returns a key for which the node under attack is the primary, and the epoch of its shard.
 func (s *peerTarget) localKey(seq int) (key string, epoch uint64) {
 	slots := topology.EvenSlots(len(s.status.Shards))
 	for i := 0; ; i++ {
@@ -203,7 +202,7 @@ func (s *peerTarget) localKey(seq int) (key string, epoch uint64) {
 	}
 }
 
-// request is a command on one key as a frame.
+// requestFrame encodes a single-key command as a frame.
 func (s *peerTarget) requestFrame(id, epoch uint64, args ...string) []byte {
 	r := streamwire.Request{Cmd: s.table.Lookup([]byte(args[0])), Proto: 2, Epoch: epoch}
 	for _, w := range args {
@@ -213,23 +212,23 @@ func (s *peerTarget) requestFrame(id, epoch uint64, args ...string) []byte {
 	return peerFrame(frameRequest, id, streamwire.AppendRequest([]byte{0}, &r))
 }
 
-// checkStreams is check, and that the nodes still speak to each other: DBSIZE asks all.
+// checkCluster runs checkHealthy and verifies that the nodes can still communicate. DBSIZE queries every node.
 func (s *peerTarget) checkCluster(t *testing.T) {
 	t.Helper()
 	if v := s.do(t, "MSET", "a", "1", "b", "2", "c", "3", "d", "4"); v.Kind != client.Simple {
-		t.Errorf("MSET was answered with %s", v.Format())
+		t.Errorf("MSET replied %s", v.Format())
 	}
 	if v := s.do(t, "DBSIZE"); v.Kind != client.Int {
-		t.Errorf("DBSIZE was answered with %s", v.Format())
+		t.Errorf("DBSIZE replied %s", v.Format())
 	}
 	s.checkHealthy(t)
 }
 
-// TestStreams attacks the port on which nodes speak to each other.
+// TestPeerPortAttacks attacks the port used for peer connections.
 func TestPeerPortAttacks(t *testing.T) {
 	s := startPeerTarget(t)
 	t.Run("strangers", s.testBadHandshakes)
-	t.Run("old epochs", s.testWrongEpochs)
+	t.Run("wrong epochs", s.testWrongEpochs)
 	t.Run("intruders", s.testMalformedFrames)
 	t.Run("announcements", s.testOversizedLengths)
 	t.Run("log", s.testLogRateLimit)
@@ -260,36 +259,36 @@ func (s *peerTarget) testBadHandshakes(t *testing.T) {
 		s.dialPeerPort(t).sendAndAwaitClose(b)
 		s.dialAuthenticated(t).sendAndAwaitClose(b)
 	}
-	// Who says nothing is not waited for.
+	// A connection that stalls during the handshake must be closed.
 	silent := s.dialAuthenticated(t)
 	silent.send(hello[:10])
 	if _, err := io.Copy(io.Discard, silent.TCPConn); err != nil && strings.Contains(err.Error(), "timeout") {
-		t.Error("a silent stranger is waited for")
+		t.Error("the node did not close a connection with a stalled handshake")
 	}
 }
 
-// A request under an old epoch comes back as it was, and nothing is done.
+// testWrongEpochs checks that a request with the wrong epoch is returned unchanged and is not executed.
 func (s *peerTarget) testWrongEpochs(t *testing.T) {
 	defer s.checkCluster(t)
 	key, epoch := s.localKey(1)
 	a := s.impersonatePeer(t)
 	if epoch < 2 {
-		t.Fatalf("a shard that has come from another node has epoch %d", epoch)
+		t.Fatalf("a shard that moved from another node has epoch %d, want at least 2", epoch)
 	}
 	for _, wrong := range []uint64{epoch - 1, epoch + 1, 1 << 63} {
 		sent := s.requestFrame(wrong, wrong, "SET", key, "x")
 		a.send(sent)
 		kind, id, content := a.readFrame()
 		if kind != frameRefused || id != wrong || !bytes.HasSuffix(sent, content) || len(content) < 10 {
-			t.Errorf("epoch %d: frame %d, identity %d, %q", wrong, kind, id, content)
+			t.Errorf("epoch %d: got frame kind %d, ID %d, content %q", wrong, kind, id, content)
 		}
 	}
 	if v := s.do(t, "EXISTS", key); string(v.Text) != "0" {
-		t.Errorf("EXISTS is answered with %s", v.Format())
+		t.Errorf("EXISTS replied %s, want 0", v.Format())
 	}
 }
 
-// What is well begun ends in nonsense: each stream has its own end, and no more.
+// testMalformedFrames sends garbage after a valid handshake, and checks that only that connection is affected.
 func (s *peerTarget) testMalformedFrames(t *testing.T) {
 	defer s.checkCluster(t)
 	r := rand.New(rand.NewPCG(3, 4))
@@ -310,18 +309,18 @@ func (s *peerTarget) testMalformedFrames(t *testing.T) {
 			s.impersonatePeer(t).sendAndAwaitClose(peerFrame(kind, uint64(r.IntN(5)), b))
 		}
 	}
-	// A replayed stream is another stream: what it asks for is done again, in order.
+	// A replayed connection counts as a new one, so its requests are executed again, in order.
 	s.do(t, "DEL", key)
 	for range 3 {
 		a := s.impersonatePeer(t)
 		a.sendAndAwaitClose(bytes.Repeat(s.requestFrame(1, epoch, "INCR", key), 10))
 	}
 	if v := s.do(t, "GET", key); string(v.Text) != "30" {
-		t.Errorf("GET is answered with %s", v.Format())
+		t.Errorf("GET replied %s, want 30", v.Format())
 	}
 }
 
-// Memory follows what arrives.
+// testOversizedLengths checks that memory is allocated for the bytes received, not for the announced frame length.
 func (s *peerTarget) testOversizedLengths(t *testing.T) {
 	defer s.checkCluster(t)
 	var open []*attacker
@@ -337,22 +336,22 @@ func (s *peerTarget) testOversizedLengths(t *testing.T) {
 	}
 }
 
-// All of this is logged once a second at most.
+// testLogRateLimit checks that rejected connections are logged at most once per second.
 func (s *peerTarget) testLogRateLimit(t *testing.T) {
 	seconds := map[string]int{}
 	for line := range strings.Lines(s.Log()) {
-		if strings.Contains(line, "refused a stream") {
+		if strings.Contains(line, "refused peer connection") {
 			_, after, _ := strings.Cut(line, "time=")
 			second, _, _ := strings.Cut(after, ".")
 			seconds[second]++
 		}
 	}
 	if len(seconds) == 0 {
-		t.Error("nothing is logged")
+		t.Error("no rejected connection was logged")
 	}
 	for second, n := range seconds {
-		if n > 2 { // the seconds of the node's clock are not those between two lines
-			t.Errorf("%d refusals are logged in the second %s", n, second)
+		if n > 2 { // the rate limit's intervals are not aligned with wall-clock seconds
+			t.Errorf("%d rejections were logged during second %s", n, second)
 		}
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-var modelUsers = flag.Int("acl-users", 100, "how many random users TestACLModel tries")
+var modelUsers = flag.Int("acl-users", 100, "number of random users in TestACLModel")
 
-// aclModel makes random rules and commands.
+// aclModel generates random rules and commands.
 type aclModel struct {
 	*rand.Rand
-	commands   []string // full names of those that both servers have
+	commands   []string // full names of the commands that both servers support
 	arity      map[string]int
 	categories []string
 }
@@ -50,8 +50,8 @@ func (m *aclModel) rules() []string {
 	return rules
 }
 
-// command returns a command with as many words as it takes. A keyword that keys follow is there once at most: with more,
-// Troupe denies what Redis overlooks.
+// command returns a random command with a valid arity. A keyword that introduces keys appears at most once, because
+// Troupe checks every occurrence and Redis does not.
 func (m *aclModel) command() []string {
 	name := m.pick(m.commands...)
 	if m.IntN(4) == 0 {
@@ -71,7 +71,7 @@ func (m *aclModel) command() []string {
 	return args
 }
 
-// arities returns the commands of a reply to COMMAND.
+// arities adds the arity of every command in a COMMAND reply to into, and returns into.
 func arities(specs []client.Value, into map[string]int) map[string]int {
 	for _, spec := range specs {
 		into[string(spec.Elems[0].Text)], _ = strconv.Atoi(string(spec.Elems[1].Text))
@@ -95,8 +95,8 @@ func newRequester(t *testing.T, s *target.Server) func(args ...string) client.Va
 	}
 }
 
-// TestACLModel gives the same random rules to Troupe and to a live redis-server, and compares what ACL DRYRUN says of
-// random commands.
+// TestACLModel applies the same random rules to Troupe and to a live redis-server, and compares the results of ACL
+// DRYRUN for random commands.
 func TestACLModel(t *testing.T) {
 	t.Parallel()
 	redis, troupe := newRequester(t, target.StartRedis(t)), newRequester(t, target.Start(t, target.Options{}))
@@ -110,7 +110,7 @@ func TestACLModel(t *testing.T) {
 	for _, c := range redis("ACL", "CAT").Elems {
 		m.categories = append(m.categories, string(c.Text))
 	}
-	outcomes := map[string]int{} // by their last word
+	outcomes := map[string]int{} // keyed by the last word of the reply
 	for seed := range uint64(*modelUsers) {
 		m.Rand = rand.New(rand.NewPCG(seed, 0))
 		same := func(subcommand string, args ...string) string {
@@ -127,7 +127,7 @@ func TestACLModel(t *testing.T) {
 			for range 30 {
 				args := m.command()
 				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(string(keys.Text), "ERR Invalid arguments") {
-					continue // Redis checks no key where it cannot find all; Troupe checks those that it finds
+					continue // If Redis cannot find all keys it checks none, whereas Troupe checks those that it finds.
 				}
 				reply := same("DRYRUN", args...)
 				outcomes[reply[strings.LastIndex(reply, " ")+1:]]++
@@ -137,7 +137,7 @@ func TestACLModel(t *testing.T) {
 	t.Log(outcomes)
 	for _, outcome := range []string{"OK", "command", "key", "channel"} {
 		if outcomes[outcome] == 0 {
-			t.Errorf("no command ended with %q", outcome)
+			t.Errorf("no DRYRUN reply ended with %q", outcome)
 		}
 	}
 }

@@ -11,58 +11,58 @@ import (
 	"time"
 )
 
-// A File is one case file: testdata/<Group>/<Name>.case.
+// A File is a parsed case file, testdata/<Group>/<Name>.case.
 type File struct {
-	Path  string // with the extension .case
+	Path  string // includes the .case extension
 	Group string
 	Name  string
 	Cases []*Case
 }
 
-// A Case is a named script.
+// A Case is a named sequence of steps.
 type Case struct {
 	Name      string
-	Protocols []int    // protocol versions to run it in
-	Needs     []string // commands (lower case) that a target must list for the case to apply
+	Protocols []int    // RESP versions to run the case in
+	Needs     []string // lower-case commands that the target must support, or the case is skipped
 	Steps     []*Step
 }
 
-// Op is what a step does.
+// Op is the operation that a step performs.
 type Op int
 
-// The kinds of step.
+// Step operations.
 const (
-	OpCommand Op = iota // send and read one reply
-	OpSend              // send only
-	OpAsync             // send, and wait until the client is blocked
+	OpCommand Op = iota // send a command and read one reply
+	OpSend              // send a command without reading the reply
+	OpAsync             // send a command and wait until the client is blocked
 	OpRead              // read Count replies
-	OpPending           // show whether a reply is there
-	OpRaw               // send bytes
-	OpSleep             // wait
+	OpPending           // report whether a reply is available
+	OpRaw               // send raw bytes
+	OpSleep             // pause for Sleep
 )
 
 // A Step is one line of a case.
 type Step struct {
-	Source string // the line, as golden files repeat it
+	Source string // the line as written, which golden files repeat
 	Line   int
-	Client int // 1 for the first connection
+	Client int // connection number, starting at 1
 	Op     Op
 	Args   []token
 	Count  int
 	Sleep  time.Duration
 	Shape  shape
-	Repeat int // how often a command is sent; 0 is once
+	Repeat int // number of times to send the command; 0 means once
 }
 
-// shape says how a reply is changed before it is shown; the zero value shows it as it is.
+// A shape describes how a reply is normalized for comparison. The zero value leaves the reply unchanged.
 type shape struct {
 	unordered, pairs, mask, size, scanall bool
-	near, slack                           int64 // slack > 0 marks it as given
+	near, slack                           int64 // used only if slack > 0
 	grep, hide                            *regexp.Regexp
 	capture                               string
 }
 
-// Load reads all case files below dir, in path order.
+// Load reads all case files under dir, in path order.
 func Load(dir string) ([]*File, error) {
 	var files []*File
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -97,7 +97,7 @@ func parseFile(path, src string) (*File, error) {
 		}
 		if name, ok := strings.CutPrefix(line, "=== "); ok {
 			if seen[name] {
-				return nil, fmt.Errorf("%s:%d: a second case %q", path, i+1, name)
+				return nil, fmt.Errorf("%s:%d: duplicate case %q", path, i+1, name)
 			}
 			seen[name] = true
 			c = &Case{Name: name, Protocols: []int{2, 3}}
@@ -105,7 +105,7 @@ func parseFile(path, src string) (*File, error) {
 			continue
 		}
 		if c == nil {
-			return nil, fmt.Errorf("%s:%d: a line before the first case", path, i+1)
+			return nil, fmt.Errorf("%s:%d: step before the first case", path, i+1)
 		}
 		if err := c.addLine(line, i+1); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
@@ -140,7 +140,7 @@ func (c *Case) addLine(line string, number int) error {
 
 func (c *Case) setProtocols(toks []token) error {
 	if len(toks) != 1 {
-		return fmt.Errorf("resp takes one word")
+		return fmt.Errorf("resp takes exactly one argument")
 	}
 	switch toks[0].text {
 	case "2":
@@ -150,17 +150,17 @@ func (c *Case) setProtocols(toks []token) error {
 	case "both":
 		c.Protocols = []int{2, 3}
 	default:
-		return fmt.Errorf("resp %q", toks[0].text)
+		return fmt.Errorf("invalid resp version %q", toks[0].text)
 	}
 	return nil
 }
 
-// parse reads the words of a line: "@n", then directives, then the command.
+// parse parses the tokens of a line: an optional "@n", then directives, then the command.
 func (s *Step) parse(toks []token) error {
 	if t := toks[0]; !t.quoted && strings.HasPrefix(t.text, "@") {
 		n, err := strconv.Atoi(t.text[1:])
 		if err != nil || n < 1 {
-			return fmt.Errorf("bad connection %q", t.text)
+			return fmt.Errorf("bad connection number %q", t.text)
 		}
 		s.Client = n
 		toks = toks[1:]
@@ -175,7 +175,7 @@ func (s *Step) parse(toks []token) error {
 	s.Args = toks
 	needsCommand := s.Op == OpCommand || s.Op == OpSend || s.Op == OpAsync || s.Op == OpRaw
 	if needsCommand != (len(toks) > 0) {
-		return fmt.Errorf("a command is missing or one too many")
+		return fmt.Errorf("command is missing or not allowed here")
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func isDirective(t token) bool {
 	return !t.quoted && t.text != "" && t.text[0] >= 'a' && t.text[0] <= 'z'
 }
 
-// directive applies one lower-case word and returns how many words after it belong to it.
+// directive applies a lower-case directive and returns the number of following tokens that it consumed.
 func (s *Step) directive(word string, rest []token) (int, error) {
 	if n, ok := s.plainDirective(word); ok {
 		return n, nil
@@ -249,13 +249,13 @@ func (s *Step) plainDirective(word string) (int, bool) {
 
 func (s *Step) parseNear(rest []token) error {
 	if len(rest) < 2 {
-		return fmt.Errorf("near takes a number and a slack")
+		return fmt.Errorf("near takes a number and a tolerance")
 	}
 	var err1, err2 error
 	s.Shape.near, err1 = strconv.ParseInt(rest[0].text, 10, 64)
 	s.Shape.slack, err2 = strconv.ParseInt(rest[1].text, 10, 64)
 	if err1 != nil || err2 != nil || s.Shape.slack <= 0 {
-		return fmt.Errorf("near takes a number and a positive slack")
+		return fmt.Errorf("near takes a number and a positive tolerance")
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// clusterTestdata holds the cases whose goldens come from a redis-server in cluster mode. There each database but the
-// first, and each command on keys of several slots, is an error, so it is no place for the other cases.
+// clusterTestdata holds the cases recorded from a redis-server in cluster mode. The other cases cannot run in that
+// mode, because it rejects cross-slot commands and all databases except 0.
 const clusterTestdata = "testdata-cluster"
 
 func clusterFiles(t *testing.T) []*File {
@@ -26,7 +26,7 @@ func clusterFiles(t *testing.T) []*File {
 	return files
 }
 
-// startRedisCluster runs a cluster of one node, which has all slots.
+// startRedisCluster starts a single-node Redis Cluster that serves all slots.
 func startRedisCluster(t *testing.T) string {
 	t.Helper()
 	addr := target.StartRedis(t, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1").Addr
@@ -47,7 +47,7 @@ func startRedisCluster(t *testing.T) string {
 			return addr
 		}
 	}
-	t.Fatal("redis-server's cluster of one does not become ready")
+	t.Fatal("the single-node Redis Cluster did not become ready")
 	return ""
 }
 

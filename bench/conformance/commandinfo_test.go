@@ -14,8 +14,8 @@ import (
 
 var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
 
-// allowedInfoDifferences names rows ("get", "config|get") whose COMMAND INFO may differ from Redis's, with the reason.
-// An entry whose row does not differ fails the test, so the list cannot outlive its reasons.
+// allowedInfoDifferences lists the commands ("get", "config|get") whose COMMAND INFO may differ from Redis's, with the
+// reason. An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
 	"client|no-touch":         "of Redis 7.2",
 	"waitaof":                 "of Redis 7.2",
@@ -26,7 +26,7 @@ var allowedInfoDifferences = map[string]string{
 	"hotkeys|reset":           "of Redis 8.6",
 	"hotkeys|start":           "of Redis 8.6",
 	"hotkeys|stop":            "of Redis 8.6",
-	"sentinel":                "of Redis Sentinel",
+	"sentinel":                "a Redis Sentinel command",
 	"troupe":                  "Troupe's own",
 	"troupe|acknowledge-loss": "Troupe's own",
 	"troupe|drain":            "Troupe's own",
@@ -40,14 +40,14 @@ var allowedInfoDifferences = map[string]string{
 	"troupe|status":           "Troupe's own",
 }
 
-// A commandRow is what COMMAND says of one command or subcommand, in canonical lines.
+// A commandSpec is the COMMAND entry of one command or subcommand, in canonical form.
 type commandSpec struct {
 	name        string
-	text        string // arity, flags, keys, ACL categories, tips and key specs; unordered lists sorted
+	text        string // arity, flags, keys, ACL categories, tips and key specs, with unordered lists sorted
 	subcommands []string
 }
 
-// The places of the elements of one COMMAND INFO entry.
+// Indexes of the elements of a COMMAND INFO entry.
 const (
 	infoName = iota
 	infoArity
@@ -64,7 +64,7 @@ const (
 
 func parseCommandSpec(v client.Value) ([]commandSpec, error) {
 	if len(v.Elems) != infoLen {
-		return nil, fmt.Errorf("a COMMAND entry of %d elements: %s", len(v.Elems), v.Format())
+		return nil, fmt.Errorf("COMMAND entry has %d elements: %s", len(v.Elems), v.Format())
 	}
 	e := v.Elems
 	spec := commandSpec{name: string(e[infoName].Text)}
@@ -101,7 +101,8 @@ func joinSorted(v client.Value) string {
 	return strings.Join(elems, " ")
 }
 
-// flatSpec writes a key spec (nested flat maps) on one line; its flags, a set, are sorted.
+// formatKeySpec formats a key spec, which consists of nested flat maps, on one line. Its flags are sorted because they
+// are a set.
 func formatKeySpec(v client.Value) string {
 	if !v.IsAggregate() {
 		return string(v.Text)
@@ -110,7 +111,7 @@ func formatKeySpec(v client.Value) string {
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		value := v.Elems[i+1]
 		switch string(v.Elems[i].Text) {
-		case "notes": // a sentence of the author's, not a fact
+		case "notes": // free-form documentation, which is not compared
 			continue
 		case "flags":
 			parts = append(parts, "flags="+strings.ReplaceAll(joinSorted(value), " ", ","))
@@ -121,7 +122,7 @@ func formatKeySpec(v client.Value) string {
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
-// fetchCommandRows asks a server for all its rows, subcommands among them, by name.
+// fetchCommandSpecs returns all commands and subcommands of a server, keyed by name.
 func fetchCommandSpecs(t *testing.T, addr string) map[string]commandSpec {
 	t.Helper()
 	c, err := client.Dial(addr, replyTimeout)
@@ -134,7 +135,7 @@ func fetchCommandSpecs(t *testing.T, addr string) map[string]commandSpec {
 		t.Fatal(err)
 	}
 	if len(v.Elems) == 0 {
-		t.Fatalf("COMMAND answered %s", v.Format())
+		t.Fatalf("COMMAND replied %s", v.Format())
 	}
 	specs := map[string]commandSpec{}
 	for _, e := range v.Elems {
@@ -195,7 +196,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		reason, allowed := allowedInfoDifferences[name]
 		switch {
 		case allowed && known && spec.text == expected:
-			t.Errorf("%s no longer differs (%s): take it off the list of allowed differences", name, reason)
+			t.Errorf("%s no longer differs (%s): remove it from allowedInfoDifferences", name, reason)
 		case allowed:
 		case !known:
 			t.Errorf("%s: Redis has no such command", name)

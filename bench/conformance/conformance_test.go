@@ -13,11 +13,11 @@ var rewrite = flag.Bool("rewrite", false, "record the golden files from redis-se
 
 const (
 	testdata = "testdata"
-	// targetEnv names a running server to compare with the goldens, in place of a fresh Troupe process.
+	// targetEnv names the variable that holds the address of a running server to test instead of a new Troupe process.
 	targetEnv = "TROUPE_TARGET"
 )
 
-// A configuration is a way to start both servers, and the case groups that run on servers started so.
+// A configuration specifies how to start both servers and which case groups to run on them.
 type configuration struct {
 	name      string
 	redisArgs []string
@@ -26,7 +26,7 @@ type configuration struct {
 	servers   int
 }
 
-// defaultsGroup holds the cases about what a server does when nothing was set.
+// defaultsGroup holds the cases that test a server with no configuration.
 const defaultsGroup = "defaults"
 
 var configurations = []configuration{
@@ -35,7 +35,7 @@ var configurations = []configuration{
 		redisArgs: []string{"--enable-debug-command", "yes"},
 		troupe:    target.Options{Env: []string{"TROUPE_ENABLE_DEBUG_COMMAND=yes"}, Shadow: true},
 		includes:  func(group string) bool { return group != defaultsGroup },
-		servers:   3, // cases mostly wait for round trips, so a few files run side by side
+		servers:   3, // cases mostly wait for round trips, so run a few files in parallel
 	},
 	{
 		name:     "defaults",
@@ -58,7 +58,7 @@ func (c configuration) files(t *testing.T) []*File {
 	return out
 }
 
-// targets starts the servers under test, or takes the running one that the environment names.
+// targets starts the servers under test, or uses the running server named by TROUPE_TARGET.
 func (c configuration) targets(t *testing.T, count int) Pool {
 	t.Helper()
 	if addr := os.Getenv(targetEnv); addr != "" {
@@ -87,7 +87,7 @@ func TestTargetEqualsGolden(t *testing.T) {
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
 			if os.Getenv(targetEnv) != "" && c.name != configurations[0].name {
-				t.Skipf("the server at %s was started otherwise", targetEnv)
+				t.Skipf("the server in %s has a different configuration", targetEnv)
 			}
 			files := c.files(t)
 			Run(t, c.targets(t, c.servers), files)
@@ -95,11 +95,11 @@ func TestTargetEqualsGolden(t *testing.T) {
 	}
 }
 
-// TestTargetWithLateLog: a node whose log is safe only some time after each change answers the
-// same. With TROUPE_TEST_LOG_DELAY=50ms in the environment all tests run so.
+// TestTargetWithDelayedCommit checks that replies are unchanged when the log commits each change after a delay. Set
+// TROUPE_TEST_LOG_DELAY=50ms to run all tests this way.
 func TestTargetWithDelayedCommit(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
-		t.Skip("it starts its own target")
+		t.Skip("this test starts its own target")
 	}
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_LOG_DELAY=50ms"}, c.troupe.Env...)
@@ -107,11 +107,11 @@ func TestTargetWithDelayedCommit(t *testing.T) {
 	Run(t, c.targets(t, c.servers), c.files(t))
 }
 
-// TestTargetInSlices: commands that handle more than one element answer the same when they go on in slices, as they do with
-// many.
+// TestTargetWithSlicedExecution checks that multi-element commands return the same replies when they are executed in
+// slices, as they are for large collections.
 func TestTargetWithSlicedExecution(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
-		t.Skip("it starts its own target")
+		t.Skip("this test starts its own target")
 	}
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_SLICES=2"}, c.troupe.Env...)

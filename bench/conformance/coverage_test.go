@@ -11,31 +11,31 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// uncovered are the listed commands that no case can send, with the reason.
+// uncoveredCommands lists the supported commands that no case can send, with the reason.
 var uncoveredCommands = map[string]string{
-	"sentinel":                "a redis-server does not have it; its test is bench/robustness/sentinel_test.go",
-	"shutdown":                "it ends the server; its tests are beside its handler",
-	"client|no-touch":         "of Redis 7.2; its test is gateway/no_touch_test.go",
-	"waitaof":                 "of Redis 7.2; its tests are in bench/robustness",
-	"client|setinfo":          "of Redis 7.2; its tests are beside its handler",
-	"hotkeys|get":             "of Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|help":            "of Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|reset":           "of Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|start":           "of Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|stop":            "of Redis 8.6; tested with a real client in bench/robustness",
-	"troupe|acknowledge-loss": "Troupe's own; tested in gateway",
-	"troupe|drain":            "Troupe's own; its tests are beside its handler",
-	"troupe|stats":            "Troupe's own; its tests are beside its handler",
-	"troupe|remove":           "Troupe's own; its tests are beside its handler",
-	"troupe|help":             "Troupe's own; its tests are beside its handler",
-	"troupe|import":           "Troupe's own; its tests are in bench/robustness",
-	"troupe|move":             "Troupe's own; its tests are beside its handler",
-	"troupe|rebalance":        "Troupe's own; its tests are beside its handler",
-	"troupe|recover":          "Troupe's own; its tests are beside its handler",
-	"troupe|status":           "Troupe's own; its tests are beside its handler",
+	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
+	"shutdown":                "stops the server; tested next to its handler",
+	"client|no-touch":         "added in Redis 7.2; has its own unit test",
+	"waitaof":                 "added in Redis 7.2; tested in bench/robustness",
+	"client|setinfo":          "added in Redis 7.2; tested next to its handler",
+	"hotkeys|get":             "added in Redis 8.6; tested with a real client in bench/robustness",
+	"hotkeys|help":            "added in Redis 8.6; tested with a real client in bench/robustness",
+	"hotkeys|reset":           "added in Redis 8.6; tested with a real client in bench/robustness",
+	"hotkeys|start":           "added in Redis 8.6; tested with a real client in bench/robustness",
+	"hotkeys|stop":            "added in Redis 8.6; tested with a real client in bench/robustness",
+	"troupe|acknowledge-loss": "Troupe only; covered by the server's tests",
+	"troupe|drain":            "Troupe only; tested next to its handler",
+	"troupe|stats":            "Troupe only; tested next to its handler",
+	"troupe|remove":           "Troupe only; tested next to its handler",
+	"troupe|help":             "Troupe only; tested next to its handler",
+	"troupe|import":           "Troupe only; tested in bench/robustness",
+	"troupe|move":             "Troupe only; tested next to its handler",
+	"troupe|rebalance":        "Troupe only; tested next to its handler",
+	"troupe|recover":          "Troupe only; tested next to its handler",
+	"troupe|status":           "Troupe only; tested next to its handler",
 }
 
-// TestEveryCommandHasACase holds the target to its own list: whatever it lists, subcommands too, some case must send.
+// TestEveryCommandHasACase checks that every command and subcommand that the target lists is sent by at least one case.
 func TestEveryCommandHasACase(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")
@@ -49,7 +49,8 @@ func TestEveryCommandHasACase(t *testing.T) {
 	}
 }
 
-// coveredCommands names the commands that cases send, as "get" and, for what may be a container, also "config|get".
+// coveredCommands returns the commands that cases send. Each is recorded by name ("config") and, in case it has
+// subcommands, with its first argument ("config|get").
 func coveredCommands(files []*File) map[string]bool {
 	covered := map[string]bool{}
 	for _, f := range files {
@@ -69,13 +70,13 @@ func coveredCommands(files []*File) map[string]bool {
 	return covered
 }
 
-// unsaid are the documented words of commands that no case says, with the reason.
+// uncoveredOptions lists the documented options that no case uses, with the reason.
 var uncoveredOptions = map[string]string{
-	"script debug yes":  "the next EVAL begins a session of the debugger: apps.TestDebugger",
-	"script debug sync": "the next EVAL begins a session of the debugger: apps.TestDebugger",
+	"script debug yes":  "the next EVAL starts a debugging session; tested by apps.TestDebugger",
+	"script debug sync": "the next EVAL starts a debugging session; tested by apps.TestDebugger",
 }
 
-// TestEveryOptionHasACase: of each option and choice that COMMAND DOCS has there is a case that says it.
+// TestEveryOptionHasACase checks that every option and alternative in COMMAND DOCS is used by at least one case.
 func TestEveryOptionHasACase(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")
@@ -93,13 +94,13 @@ func TestEveryOptionHasACase(t *testing.T) {
 		for _, token := range optionTokens(c.Args) {
 			name := c.Name + " " + strings.ToLower(token)
 			if !covered[name] && uncoveredOptions[name] == "" {
-				t.Errorf("no differential case says %s %s", strings.Join(c.Tokens, " "), token)
+				t.Errorf("no differential case uses %s %s", strings.Join(c.Tokens, " "), token)
 			}
 		}
 	}
 }
 
-// tokens are all words that arguments may begin with.
+// optionTokens returns all tokens that can introduce one of args.
 func optionTokens(args []sequences.Arg) (all []string) {
 	for i := range args {
 		if a := &args[i]; a.Token != "" {
@@ -110,7 +111,7 @@ func optionTokens(args []sequences.Arg) (all []string) {
 	return slices.Compact(all)
 }
 
-// saidWords has "set nx", or "xgroup create mkstream", for each word that a case says behind a command.
+// coveredOptions returns an entry such as "set nx" or "xgroup create mkstream" for every argument that a case sends.
 func coveredOptions(files []*File) map[string]bool {
 	covered := map[string]bool{}
 	for _, f := range files {
@@ -128,7 +129,8 @@ func coveredOptions(files []*File) map[string]bool {
 	return covered
 }
 
-// TestArgumentsEqualLiveRedis: clients and shells that read COMMAND DOCS find the same arguments.
+// TestArgumentsEqualLiveRedis checks that COMMAND DOCS describes the same arguments as in Redis, because clients and
+// shells rely on them.
 func TestArgumentsEqualLiveRedis(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")
@@ -149,7 +151,8 @@ func TestArgumentsEqualLiveRedis(t *testing.T) {
 	}
 }
 
-// TestKeysEqualLiveRedis: COMMAND GETKEYSANDFLAGS finds the same keys in random commands, and says the same of them.
+// TestKeysEqualLiveRedis checks that COMMAND GETKEYSANDFLAGS returns the same keys and flags as Redis for random
+// commands.
 func TestKeysEqualLiveRedis(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")

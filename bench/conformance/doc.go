@@ -1,39 +1,53 @@
-// Package conformance compares a Troupe server with redis-server 7.0.15, case by case and byte by byte.
+// Package conformance compares Troupe's replies, byte for byte, with those of redis-server 7.0.15.
 //
-// testdata/<group>/<command>.case holds named cases, each a script of commands on one or more connections; beside it
-// <command>.golden holds what redis-server answered. Goldens are never written by hand:
+// Each testdata/<group>/<command>.case file contains named cases, which are scripts of commands on one or more
+// connections. The <command>.golden file next to it contains the replies of redis-server. Golden files are never edited
+// by hand. To record them from an installed redis-server, run:
 //
 //	go test ./bench/conformance -rewrite
 //
-// records them from an installed redis-server. A plain run compares a Troupe process with the goldens, and, where
-// redis-server is installed (TROUPE_REQUIRE_REDIS=1 makes that a must), the goldens with the live server, so that no
-// golden can grow stale. TROUPE_TARGET=host:port compares another running server instead of a fresh Troupe process.
+// A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
+// golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.
+// Set TROUPE_TARGET=host:port to test a running server instead of a new Troupe process.
 //
-// Servers run with Redis's defaults and DEBUG allowed; those of the group "defaults" run with no setting at all.
-// testdata/command_info.golden holds Redis's whole COMMAND table, against which every row that the target lists is held.
+// Servers run with Redis's default configuration and DEBUG enabled, except in the "defaults" group, which sets nothing.
+// testdata/command_info.golden contains Redis's full COMMAND table, and every command that the target lists is checked
+// against it.
 //
-// Every case runs once in RESP2 and once in RESP3, and starts from FLUSHALL, SCRIPT FLUSH, FUNCTION FLUSH and fresh connections.
+// Every case runs once in RESP2 and once in RESP3, on new connections, after FLUSHALL, SCRIPT FLUSH and FUNCTION FLUSH.
 //
 // # Case files
 //
-//	=== a name                 begins a case; lines below it, up to the first command, may be
-//	resp 2|3|both              the protocols to run it in (both when not given)
-//	needs SORT                 run only against a target that lists the command
-//	# text                     a comment
-//	SET k "a\x00b" %rep(x,9)   a command, quoted as in redis-cli; commands are upper case or quoted
-//	@2 GET k                   the same on the second connection
-//	send CMD…                  sends and reads nothing;          read [n] reads n replies (1)
-//	async CMD…                 sends, waits until the server has the client blocked, reads nothing
-//	pending                    shows whether a reply is there to be read
-//	raw "bytes"                sends bytes as they are, reads nothing
-//	sleep 20ms
+//	=== a name                 starts a case; resp and needs may precede its first command
+//	resp 2|3|both              selects the protocols to run the case in (default: both)
+//	needs SORT                 skips the case unless the target lists the command
+//	# text                     is a comment
+//	SET k "a\x00b" %rep(x,9)   sends a command, quoted as in redis-cli; its name is upper case or quoted
+//	@2 GET k                   sends a command on the second connection
+//	send CMD…                  sends a command without reading the reply
+//	read [n]                   reads n replies (default: 1)
+//	async CMD…                 sends a command and waits until the client is blocked, without reading
+//	pending                    reports whether a reply is available
+//	raw "bytes"                sends raw bytes without reading
+//	sleep 20ms                 pauses
 //
-// Arguments: %rep(s,n) is s n times; %seq(p,a,b) is many arguments p‹a› … p‹b›; %pairs(p,q,a,b) alternates p‹i› and q‹i›;
-// $name is what "capture name CMD…" caught.
+// Arguments may use these macros:
 //
-// Before a command may stand words that shape its reply for comparison: unordered (sort the elements), pairs (sort a
-// flat array or map by pairs), mask (types and shape only), size (type and length only), near ms slack (an integer at
-// most slack below ms), grep "re" (the sorted matches in a bulk string), hide "re" (matches become *), scanall (walk a
-// SCAN-like command to cursor 0 and show the sorted, distinct union), capture name, repeat n ({i} counts from 0; only the
-// last reply is shown).
+//   - %rep(s,n) is s repeated n times.
+//   - %seq(p,a,b) expands to the arguments p<a> to p<b>.
+//   - %pairs(p,q,a,b) expands to alternating arguments p<i> and q<i>, for i from a to b.
+//   - $name is the reply saved by "capture name CMD…".
+//
+// Directives before a command control how it is run and how its reply is normalized:
+//
+//   - unordered sorts the elements.
+//   - pairs sorts a flat array or a map by pairs.
+//   - mask compares only types and structure.
+//   - size compares only type and length.
+//   - near n tolerance accepts an integer that is at most tolerance below n.
+//   - grep "re" compares the sorted matches in a bulk string.
+//   - hide "re" replaces matches with *.
+//   - scanall iterates a SCAN-like command until cursor 0 and compares the sorted, distinct elements.
+//   - capture name saves the reply as $name.
+//   - repeat n sends the command n times, with {i} counting from 0, and compares only the last reply.
 package conformance

@@ -8,19 +8,19 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// A transcript is what a case's steps answered, per protocol.
+// A transcript holds the replies to the steps of a case, for each protocol.
 type transcript struct {
 	steps   []string         // the source line of each step
-	replies map[int][]string // protocol → one text per step; empty text for steps that read nothing
+	replies map[int][]string // by protocol, one entry per step; empty for steps that read nothing
 }
 
-// goldenPath names the recorded answers of a case file.
+// goldenPath returns the path of the golden file for f.
 func goldenPath(f *File) string { return strings.TrimSuffix(f.Path, ".case") + ".golden" }
 
 const goldenHeader = "# Recorded from redis-server " + target.RedisVersion + " by: go test ./bench/conformance -rewrite\n" +
 	"# Answers that differ between protocols are marked 2 and 3.\n"
 
-// writeGolden stores the transcripts of a file's cases, in their order.
+// writeGolden writes the transcripts of f's cases to its golden file, in case order.
 func writeGolden(f *File, got map[string]*transcript) error {
 	var b strings.Builder
 	b.WriteString(goldenHeader)
@@ -59,7 +59,7 @@ func writeMarked(b *strings.Builder, mark, text string) {
 	}
 }
 
-// readGolden returns the recorded transcripts of a file, by case name.
+// readGolden returns the recorded transcripts of f, keyed by case name.
 func readGolden(f *File) (map[string]*transcript, error) {
 	src, err := os.ReadFile(goldenPath(f))
 	if err != nil {
@@ -77,7 +77,7 @@ func readGolden(f *File) (map[string]*transcript, error) {
 			continue
 		}
 		if t == nil || len(line) < 2 {
-			return nil, fmt.Errorf("%s:%d: not a golden line", goldenPath(f), i+1)
+			return nil, fmt.Errorf("%s:%d: malformed golden line", goldenPath(f), i+1)
 		}
 		t.addGoldenLine(line[:2], line[2:])
 	}
@@ -103,17 +103,17 @@ func (t *transcript) addGoldenLine(mark, text string) {
 	}
 }
 
-// stale tells why the golden transcript does not belong to the case as it stands, or "".
+// staleReason returns why the golden transcript no longer matches the steps of c, or "" if it matches.
 func (t *transcript) staleReason(c *Case) string {
 	switch {
 	case t == nil:
-		return "the case has no golden"
+		return "the golden file has no entry for this case"
 	case len(t.steps) != len(c.Steps):
-		return "the golden has another number of steps"
+		return "the golden file has a different number of steps"
 	}
 	for i, st := range c.Steps {
 		if st.Source != t.steps[i] {
-			return fmt.Sprintf("the golden has %q where the case has %q", t.steps[i], st.Source)
+			return fmt.Sprintf("the golden file has step %q, but the case has %q", t.steps[i], st.Source)
 		}
 	}
 	return ""

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// luaGenerator makes random Lua code from a grammar. In a production, <name> stands for a random production of that
-// rule, and <<name>> for a list of up to four of them. Beyond maxLuaDepth, the first production of a rule is used.
+// luaGenerator generates random Lua code from a grammar. In a production, <name> expands to a random production of that
+// rule, and <<name>> to a list of up to four. Beyond maxLuaDepth, the first production of a rule is used.
 type luaGenerator struct {
 	*rand.Rand
 }
@@ -19,7 +19,7 @@ const maxLuaDepth = 9
 
 var luaSymbol = regexp.MustCompile(`<<[a-z]+>>|<[a-z]+>`)
 
-// luaRules has the productions of each rule, separated by " | " or a line break.
+// luaRules holds the productions of each rule, separated by " | " or a line break.
 var luaRules = splitProductions(map[string]string{
 	"special": `0 | 0 | -0 | 1 | -1 | 2 | 0.5 | -0.5 | 0.1 | 1.5 | 2.5 | 10 | 255 | 256 | 1e14 | 1e15 | 1e17 | 1e100
 		1e308 | 1e-308 | 5e-324 | 1e999 | 0x10 | 0xFFFFFFFF | 010 | .5 | 3. | 2147483647 | 2147483648 | -2147483649
@@ -56,7 +56,7 @@ var luaRules = splitProductions(map[string]string{
 	"scalar": `<leaf> | <number> | <string> | true | false`,
 	"value":  `<scalar> | <scalar> | <scalar> | nil | {} | <array>`,
 	"array":  `{<<leaf>>} | {<<scalar>>} | {<<string>>} | {<<small>>, <<small>>, <<small>>}`,
-	// An object has one field, because the order of several in an encoding is not defined.
+	// An object has only one field, because the order of fields in an encoding is undefined.
 	"data": `<scalar> | <scalar> | {} | {<<data>>} | {[<string>] = <data>} | {[<small>] = <data>} | {[1.5] = 1}
 		cjson.null`,
 	"class": `a | b | . | . | %a | %d | %s | %w | %p | %l | %u | %x | %c | %z | %A | %S | %W | %. | %% | <char>
@@ -147,7 +147,8 @@ func splitProductions(rules map[string]string) map[string][]string {
 	return split
 }
 
-// transcendentals maps calls to the units in the last place by which their results may differ from the C library's.
+// transcendentals lists calls and the number of units in the last place by which their results may differ from the C
+// library's.
 var transcendentals = []struct {
 	call string
 	ulps uint64

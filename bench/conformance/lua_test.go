@@ -17,14 +17,14 @@ import (
 )
 
 var (
-	luaSeed  = flag.Uint64("lua.seed", 1, "the seed of TestLuaDifferential; 0 chooses one at random")
-	luaCases = flag.Int("lua.cases", 3000, "how many random scripts TestLuaDifferential runs")
+	luaSeed  = flag.Uint64("lua.seed", 1, "seed for TestLuaDifferential (0 picks one at random)")
+	luaCases = flag.Int("lua.cases", 3000, "number of random scripts in TestLuaDifferential")
 )
 
-// luaHarness surrounds a case. It calls the case in protected mode and describes each result exactly: numbers with 17
-// digits and their sign, and tables with sorted keys, because Lua does not define their order. Error messages are
-// compared by coordinator/script's tests; here it only matters whether a case fails. The depth is limited because a
-// program can build a table whose description is exponentially long.
+// luaHarness wraps a case. It calls the case in protected mode and describes each result exactly: numbers with 17
+// digits and their sign, and tables with sorted keys, because Lua does not define their order. It records only whether
+// a case fails, because the tests in coordinator/script compare error messages. The depth is limited because a program
+// can build a table whose description is exponentially long.
 const luaHarness = `local function case(...) %s
 end
 local function show(v, depth)
@@ -52,12 +52,12 @@ type luaCase struct {
 	code string
 	// direct means that the code is the whole script, so that the conversion of its result to a reply is compared.
 	direct bool
-	// ulps is by how many units in the last place the single result may differ. It is 0 except for the transcendental
-	// functions, whose last bits depend on Redis's C library.
+	// ulps is the number of units in the last place by which the single result may differ. It is 0 except for the
+	// transcendental functions, whose last bits depend on Redis's C library.
 	ulps uint64
 }
 
-// luaRegressions are inputs that once gave a different result.
+// luaRegressions are inputs for which Troupe once differed from Redis.
 var luaRegressions = []string{
 	`return 1 % 0.1, tostring(-5 % 5), 5 % 0, 5 % math.huge, -5 % math.huge`,
 	`local h = 5381 for i = 1, 40 do h = (h * 2654435761 + i) % 4294967296 end return h`,

@@ -15,10 +15,10 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// dumpName is the file in which both servers save their keys.
+// dumpName is the name of both servers' RDB file.
 const dumpName = "dump.rdb"
 
-// server is one that is asked one command after the other.
+// server is a synchronous connection that fails the test on errors.
 type server struct {
 	t *testing.T
 	c *client.Conn
@@ -46,7 +46,7 @@ func (s server) do(args ...string) client.Value {
 	return v
 }
 
-// fill gives the server keys of all types, small and large, in two databases, and a function.
+// populate stores small and large keys of the core types in two databases, and loads a function.
 func (s server) populate() {
 	binary := "\x00\xff\r\n\x80"
 	many := func(n int, f func(i int) []string) (all []string) {
@@ -80,7 +80,7 @@ func (s server) populate() {
 	}
 }
 
-// contents describes all keys and functions.
+// contents returns a description of all keys and functions.
 func (s server) contents() (all []string) {
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
@@ -95,8 +95,8 @@ func (s server) contents() (all []string) {
 	return all
 }
 
-// TestFilesAreExchanged: a redis-server has the keys that Troupe has saved, and the other way round, and finds no fault
-// with the file.
+// TestRDBFilesInteroperate checks that Troupe and redis-server load each other's RDB files, and that redis-check-rdb
+// accepts Troupe's.
 func TestRDBFilesInteroperate(t *testing.T) {
 	troupeDir, redisDir := t.TempDir(), t.TempDir()
 	debug := []string{"--enable-debug-command", "yes", "--save", "3600 1"}
@@ -108,8 +108,8 @@ func TestRDBFilesInteroperate(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := dialServer(t, target.Start(t, target.Options{Args: debug, Dir: troupeDir}))
-	expectSameKeys(t, "Troupe has read Redis's file", node.contents(), want)
-	for range 2 { // once more with the keys as the node itself has made them
+	expectSameKeys(t, "Troupe loading Redis's file", node.contents(), want)
+	for range 2 { // the second round saves keys that the node created itself
 		node.do("SAVE")
 		if out, err := exec.Command("redis-check-rdb", filepath.Join(troupeDir, dumpName)).CombinedOutput(); err != nil {
 			t.Errorf("redis-check-rdb: %v\n%s", err, out)
@@ -118,7 +118,7 @@ func TestRDBFilesInteroperate(t *testing.T) {
 		if err := os.Link(filepath.Join(troupeDir, dumpName), filepath.Join(copied, dumpName)); err != nil {
 			t.Fatal(err)
 		}
-		expectSameKeys(t, "Redis has read Troupe's file", dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
+		expectSameKeys(t, "Redis loading Troupe's file", dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
 		node.do("FLUSHALL")
 		node.populate()
 	}
@@ -128,7 +128,7 @@ func expectSameKeys(t *testing.T, what string, got, want []string) {
 	t.Helper()
 	for _, k := range got {
 		if !slices.Contains(want, k) {
-			t.Errorf("%s: too much or different: %.200s", what, k)
+			t.Errorf("%s: unexpected or different key: %.200s", what, k)
 		}
 	}
 	if len(got) != len(want) {

@@ -12,13 +12,14 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// What the README has between these lines is made of the command table.
+// The README text between these markers is generated from the command table.
 const (
 	readmeBegin = "<!-- commands: go test ./bench/conformance -rewrite -run Readme -->\n"
 	readmeEnd   = "<!-- end of commands -->\n"
 )
 
-// TestReadmeListsCommands: the README names the commands that there are, by group, and those of Redis that there are not.
+// TestReadmeListsCommands checks that the README lists the supported commands by group, and the Redis commands that are
+// not supported.
 func TestReadmeListsCommands(t *testing.T) {
 	grammar, err := sequences.ReadGrammar(target.Start(t, configurations[0].troupe).Addr)
 	if err != nil {
@@ -36,21 +37,21 @@ func TestReadmeListsCommands(t *testing.T) {
 	before, rest, found := strings.Cut(string(text), readmeBegin)
 	listed, after, ended := strings.Cut(rest, readmeEnd)
 	if !found || !ended {
-		t.Fatalf("%s has no place for the commands", path)
+		t.Fatalf("%s has no markers for the command list", path)
 	}
 	want := listCommands(grammar, readCommandGolden(t))
 	if want == listed {
 		return
 	}
 	if !*rewrite {
-		t.Fatalf("the README's list of commands is stale: write it with -rewrite -run Readme\n%s", want)
+		t.Fatalf("the README's command list is stale: update it with -rewrite -run Readme\n%s", want)
 	}
 	if err := os.WriteFile(path, []byte(before+readmeBegin+want+readmeEnd+after), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// listCommands writes a table of the commands by group, and a line of what Redis has beyond them.
+// listCommands returns a table of the commands by group, followed by a line with the unsupported Redis commands.
 func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 	groups, supported := map[string][]string{}, map[string]bool{}
 	for i := range grammar {
@@ -79,7 +80,7 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 	}
 	slices.Sort(missing)
 	if len(missing) > 0 {
-		fmt.Fprintf(&b, "\nNot there, of Redis %s: %s.\n", target.RedisVersion, strings.Join(missing, ", "))
+		fmt.Fprintf(&b, "\nUnsupported Redis %s commands: %s.\n", target.RedisVersion, strings.Join(missing, ", "))
 	}
 	return b.String()
 }

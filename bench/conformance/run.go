@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// Pool hands out servers, each to one case file at a time.
+// A Pool holds server addresses. Each server is used by one case file at a time.
 type Pool chan string
 
-// NewPool makes a pool of the servers at addrs.
+// NewPool returns a pool of the servers at addrs.
 func NewPool(addrs ...string) Pool {
 	p := make(Pool, len(addrs))
 	for _, a := range addrs {
@@ -20,8 +20,8 @@ func NewPool(addrs ...string) Pool {
 	return p
 }
 
-// Run compares the servers of the pool with the goldens of files, one subtest a case; files run in parallel, as many
-// as there are servers.
+// Run compares the replies of the servers in pool with the golden files, using one subtest per case. Files run in
+// parallel, one per server.
 func Run(t *testing.T, pool Pool, files []*File) {
 	listed := listedCommands(t, pool)
 	for _, f := range files {
@@ -63,13 +63,14 @@ func compareCase(t *testing.T, addr string, f *File, c *Case, want *transcript) 
 	}
 }
 
-// A difference is a step whose shown reply is not the recorded one.
+// A difference is a step whose normalized reply does not match the recorded one.
 type difference struct {
 	step      *Step
 	got, want string
 }
 
-// differences runs c in one protocol. A case that breaks off differs at the step where it does.
+// differences runs c in one protocol and returns the steps that do not match want. If the case aborts, the step at
+// which it aborted is reported as a difference.
 func differences(addr string, resp int, c *Case, want *transcript) ([]difference, error) {
 	got, err := runCase(addr, resp, c)
 	if err != nil {
@@ -86,7 +87,7 @@ func differences(addr string, resp int, c *Case, want *transcript) ([]difference
 
 func indent(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
 
-// Record runs files against the server at addr and writes their goldens.
+// Record runs files against the server at addr and writes their golden files.
 func Record(addr string, files []*File) error {
 	for _, f := range files {
 		got := map[string]*transcript{}
@@ -123,7 +124,7 @@ func recordCase(addr string, c *Case) (*transcript, error) {
 	return t, nil
 }
 
-// listedCommands asks one server of the pool for COMMAND LIST (lower case).
+// listedCommands returns the lower-case names in the COMMAND LIST of one server in the pool.
 func listedCommands(t *testing.T, pool Pool) map[string]bool {
 	t.Helper()
 	addr := <-pool

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// fakeServer answers each command by its name with the given bytes, and what it does not know with +OK. It understands
-// just the encoding that wire.Conn sends.
+// fakeServer replies to each command with the bytes listed under its name, or with +OK if there are none. It parses
+// only the encoding that client.Conn sends.
 func fakeServer(t *testing.T, replies map[string]string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -80,15 +80,15 @@ func TestDifferencesAreDetected(t *testing.T) {
 		command, reply string
 		differs        int
 	}{
-		"equal":             {"GET", good["GET"], 0},
-		"another order":     {"SMEMBERS", "*2\r\n$1\r\nb\r\n$1\r\na\r\n", 0},
-		"another value":     {"GET", "$1\r\nw\r\n", 1},
-		"another type":      {"GET", "+v\r\n", 1},
-		"a nil":             {"GET", "$-1\r\n", 1},
-		"a set":             {"SMEMBERS", "~2\r\n$1\r\na\r\n$1\r\nb\r\n", 1},
-		"a missing element": {"SMEMBERS", "*1\r\n$1\r\na\r\n", 1},
-		"an unread reply":   {"SMEMBERS", good["SMEMBERS"] + "+OK\r\n", 1},
-		"rubbish":           {"GET", "?\r\n", 1},
+		"equal":           {"GET", good["GET"], 0},
+		"different order": {"SMEMBERS", "*2\r\n$1\r\nb\r\n$1\r\na\r\n", 0},
+		"different value": {"GET", "$1\r\nw\r\n", 1},
+		"different type":  {"GET", "+v\r\n", 1},
+		"a nil":           {"GET", "$-1\r\n", 1},
+		"a set":           {"SMEMBERS", "~2\r\n$1\r\na\r\n$1\r\nb\r\n", 1},
+		"missing element": {"SMEMBERS", "*1\r\n$1\r\na\r\n", 1},
+		"unread reply":    {"SMEMBERS", good["SMEMBERS"] + "+OK\r\n", 1},
+		"rubbish":         {"GET", "?\r\n", 1},
 	} {
 		replies := map[string]string{}
 		for k, v := range good {
@@ -143,14 +143,14 @@ func TestGoldenRoundTrip(t *testing.T) {
 		t.Errorf("case two: %v", got["two"].replies)
 	}
 	if reason := got["one"].staleReason(f.Cases[0]); reason != "" {
-		t.Errorf("a fresh golden is stale: %s", reason)
+		t.Errorf("a new golden file is reported as stale: %s", reason)
 	}
 	if got["two"].staleReason(f.Cases[0]) == "" || got["none"].staleReason(f.Cases[0]) == "" {
-		t.Error("a golden of another case is not stale")
+		t.Error("the transcript of a different case is not reported as stale")
 	}
 	f.Cases[0].Steps[0].Source = "GET other"
 	if got["one"].staleReason(f.Cases[0]) == "" {
-		t.Error("a changed step is not stale")
+		t.Error("a changed step is not reported as stale")
 	}
 }
 
@@ -162,9 +162,9 @@ func TestRecordRejectsUnreadReply(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Record(addr, []*File{f}); err == nil || !strings.Contains(err.Error(), "unread reply") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an unread reply error", err)
 	}
 	if _, err := os.Stat(goldenPath(f)); err == nil {
-		t.Error("a golden was written")
+		t.Error("a golden file was written despite the error")
 	}
 }

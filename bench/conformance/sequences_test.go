@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// TestRandomSequences: whatever a client sends, a node answers and has what a redis-server does. See the package sequences.
+// TestRandomSequences checks that a node's replies and final keys match those of redis-server for random commands. See
+// package sequences.
 func TestRandomSequences(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")

@@ -17,31 +17,32 @@ import (
 
 const (
 	replyTimeout      = 10 * time.Second       // a reply that takes longer is reported as missing
-	blockTimeout      = 500 * time.Millisecond // how long async waits to see its client blocked
-	disconnectTimeout = 200 * time.Millisecond // how long a case waits for the previous one's connections to be gone
-	pendingWait       = 20 * time.Millisecond  // how long pending gives a reply to arrive
+	blockTimeout      = 500 * time.Millisecond // how long async waits for its client to block
+	disconnectTimeout = 200 * time.Millisecond // how long to wait for the previous case's connections to close
+	pendingWait       = 20 * time.Millisecond  // how long pending waits for a reply
 	pollInterval      = time.Millisecond
-	maxScanCalls      = 100_000 // a cursor that never comes back to 0 is a defect, not an endless test
+	maxScanCalls      = 100_000 // fails a scan whose cursor never returns to 0
 )
 
-// A session runs one case in one protocol on its own connections.
+// A session runs one case in one protocol, on its own connections.
 type session struct {
 	addr    string
 	resp    int
 	clients map[int]*client.Conn
 	control *client.Conn
 	vars    map[string]string
-	sentRaw bool // bytes were sent by hand: the state of the connections is unknown at the end
+	sentRaw bool // raw bytes were sent, so the final state of the connections is unknown
 }
 
-// What a transcript says of a step that got no reply, and of a case that left one unread. No golden may hold them.
+// These transcript markers identify a step that got no reply and a case that left a reply unread. They must never
+// appear in a golden file.
 const (
 	noReply    = "(no reply"
 	extraReply = "(an unread reply at the end of the case"
 )
 
-// runCase runs c against addr in the given protocol and returns the shown reply of every step. After a reply that did
-// not come, the remaining steps are not run.
+// runCase runs c against addr in the given protocol and returns the normalized reply of every step. It skips the
+// remaining steps after a missing reply.
 func runCase(addr string, resp int, c *Case) ([]string, error) {
 	s := &session{addr: addr, resp: resp, clients: map[int]*client.Conn{}, vars: map[string]string{}}
 	defer s.close()
@@ -72,7 +73,7 @@ func (s *session) close() {
 	}
 }
 
-// reset empties the server and waits, for a bounded time, until the previous case's connections are gone.
+// reset waits up to disconnectTimeout for the previous case's connections to close, and then flushes the server.
 func (s *session) reset() error {
 	for end := time.Now().Add(disconnectTimeout); ; time.Sleep(pollInterval) {
 		n, err := s.clientsInfo("connected_clients")
@@ -95,14 +96,14 @@ func (s *session) reset() error {
 	return nil
 }
 
-// casePassword is the only password that cases set: one that broke off may have left it behind.
+// casePassword is the only password that cases set. An aborted case may leave it in place.
 const casePassword = "secret"
 
 func (s *session) clearPassword() error {
 	for _, cmd := range [][]string{{"AUTH", casePassword}, {"CONFIG", "SET", "requirepass", ""}, {"FLUSHALL"}} {
 		v, err := s.control.Do(replyTimeout, cmd...)
 		if err == nil && v.Kind == client.Error {
-			err = fmt.Errorf("%s answered %s", cmd[0], v.Format())
+			err = fmt.Errorf("%s replied %s", cmd[0], v.Format())
 		}
 		if err != nil {
 			return err
@@ -111,7 +112,7 @@ func (s *session) clearPassword() error {
 	return nil
 }
 
-// client returns connection n, made and switched to the case's protocol at first use.
+// client returns connection n. On first use it connects and switches to the case's protocol.
 func (s *session) client(n int) (*client.Conn, error) {
 	if c := s.clients[n]; c != nil {
 		return c, nil
@@ -127,7 +128,7 @@ func (s *session) client(n int) (*client.Conn, error) {
 			return nil, err
 		}
 		if v.Kind != client.Map {
-			return nil, fmt.Errorf("HELLO 3 answered %s", v.Format())
+			return nil, fmt.Errorf("HELLO 3 replied %s", v.Format())
 		}
 	}
 	return c, nil
@@ -193,7 +194,8 @@ func (s *session) readOne(c *client.Conn, st *Step) (string, error) {
 	return st.Shape.render(v), nil
 }
 
-// send writes a command; for async it then waits until INFO counts one more blocked client or a reply is there.
+// send writes a command. For an async step, it then waits until INFO reports one more blocked client or a reply
+// arrives.
 func (s *session) send(c *client.Conn, st *Step) error {
 	args, err := s.expandArgs(st.Args)
 	if err != nil || st.Op == OpSend {
@@ -256,7 +258,8 @@ func (s *session) expandArgs(toks []token) ([][]byte, error) {
 	return out, nil
 }
 
-// scanAll walks a SCAN-like command to cursor 0 and shows the distinct elements (for HSCAN and ZSCAN: pairs), sorted.
+// scanAll iterates a SCAN-like command until cursor 0 and renders the distinct elements in sorted order. For HSCAN and
+// ZSCAN, the elements are pairs.
 func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 	args, err := s.expandArgs(st.Args)
 	if err != nil {
@@ -295,7 +298,7 @@ func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 			return renderScanned(found), nil
 		}
 	}
-	return "", errors.New("the cursor did not come back to 0")
+	return "", errors.New("the cursor never returned to 0")
 }
 
 func renderScanned(found map[string]bool) string {
@@ -307,7 +310,8 @@ func renderScanned(found map[string]bool) string {
 	return strings.Join(append([]string{fmt.Sprintf("scanned %d", len(out))}, out...), "\n")
 }
 
-// extraReplies finds replies that no step read: a PING on each connection must be answered by its own reply first.
+// extraReplies detects unread replies. It sends PING on each connection and checks that the next reply belongs to that
+// PING.
 func (s *session) extraReplies() string {
 	if s.sentRaw {
 		return ""
@@ -319,7 +323,7 @@ func (s *session) extraReplies() string {
 		}
 		v, err := c.Read(replyTimeout)
 		if err != nil {
-			continue // closed, blocked or told not to reply: nothing can follow
+			continue // closed, blocked or with replies turned off
 		}
 		text := v.Format()
 		if !strings.Contains(text, nonce) && text != "+QUEUED" && v.Kind != client.Error {
@@ -334,7 +338,8 @@ var infoField = map[string]*regexp.Regexp{
 	"blocked_clients":   regexp.MustCompile(`(?m)^blocked_clients:(\d+)`),
 }
 
-// clientsInfo reads one number of INFO clients on the control connection, which is made again if a case had it killed.
+// clientsInfo reads a numeric field of INFO clients on the control connection. It reconnects if a case killed that
+// connection.
 func (s *session) clientsInfo(field string) (int, error) {
 	var v client.Value
 	err := errors.New("no control connection")
@@ -354,17 +359,18 @@ func (s *session) clientsInfo(field string) (int, error) {
 	}
 	m := infoField[field].FindSubmatch(v.Text)
 	if m == nil {
-		return 0, nil // a target without the field: async falls back to its limit
+		return 0, nil // the target lacks the field, so async waits for blockTimeout
 	}
 	return strconv.Atoi(string(m[1]))
 }
 
-// isClosed tells an end of the stream from other failures; a reply cut in its middle (io.ErrUnexpectedEOF) is not one.
+// isClosed reports whether err means that the server closed the connection. A truncated reply (io.ErrUnexpectedEOF)
+// does not count.
 func isClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// ignoreClosed drops a failed write: the read that follows shows that the server has closed the connection.
+// ignoreClosed ignores a write error caused by a closed connection, because the next read reports it.
 func ignoreClosed(err error) error {
 	if isClosed(err) {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// show renders a reply for comparison. Error replies are never masked or sorted: their text is the behaviour.
+// render formats a reply for comparison. Error replies are never masked or sorted, because their text is the behaviour
+// under test.
 func (s shape) render(v client.Value) string {
 	if v.Kind == client.Error {
 		return hide(s.hide, v).Format()
@@ -44,13 +45,13 @@ func (s shape) renderNear(v client.Value) string {
 	return v.Format()
 }
 
-// showMatches lists the distinct matches of the pattern in all strings of v, sorted.
+// renderMatches lists the distinct matches of the grep pattern in all strings of v, in sorted order.
 func (s shape) renderMatches(v client.Value) string {
 	found := map[string]bool{}
 	eachScalar(&v, func(leaf *client.Value) {
 		text := string(leaf.Text)
 		if leaf.Kind == client.Verbatim {
-			_, text, _ = strings.Cut(text, ":") // the format, "txt:", is not part of the text
+			_, text, _ = strings.Cut(text, ":") // strip the "txt:" format prefix
 		}
 		for _, m := range s.grep.FindAllString(text, -1) {
 			found[client.Quote([]byte(m))] = true
@@ -74,8 +75,8 @@ func renderSize(v client.Value) string {
 	return fmt.Sprintf("%c of %d bytes", v.Kind, len(v.Text))
 }
 
-// sorted orders the children of v in groups of width by their canonical text. A map always goes by pairs; a pair array
-// whose elements are arrays of two, as RESP3 makes them for scores, goes by element.
+// sorted sorts the elements of v by their canonical text, in groups of width elements. A map is always sorted by pairs.
+// An array of nested pairs, as RESP3 returns for scores, is sorted by element.
 func sorted(v client.Value, width int) client.Value {
 	if !v.IsAggregate() || v.Nil {
 		return v
@@ -109,7 +110,7 @@ func sorted(v client.Value, width int) client.Value {
 	return out
 }
 
-// masked keeps kinds and counts and drops what the scalars hold.
+// masked returns a copy of v with the same types and lengths, in which scalar values are replaced by "*".
 func masked(v client.Value) client.Value {
 	v = clone(v)
 	eachScalar(&v, func(leaf *client.Value) {

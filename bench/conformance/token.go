@@ -7,16 +7,19 @@ import (
 	"strings"
 )
 
-// maxExpansion bounds %rep and %seq, so that a mistyped case file is an error and not an exhausted machine.
+// maxExpansion limits the size of %rep and %seq, so that a typo in a case file causes an error instead of exhausting
+// memory.
 const maxExpansion = 8 << 20
 
-// A token is one word of a line. Quoted tells words such as "get" from the directive or macro of the same spelling.
+// A token is one word of a line. The quoted flag distinguishes a literal such as "get" from a directive or macro with
+// the same spelling.
 type token struct {
 	text   string
 	quoted bool
 }
 
-// tokenize splits a line as redis-cli does: blanks separate, "…" knows \n \r \t \b \a \\ \" \xHH, '…' knows \'.
+// tokenize splits a line on whitespace, with redis-cli's quoting rules. Double quotes support the escapes \n \r \t \b
+// \a \\ \" and \xHH; single quotes support only \'.
 func tokenize(line string) ([]token, error) {
 	var out []token
 	for i := 0; i < len(line); {
@@ -40,7 +43,7 @@ func nextToken(s string) (token, int, error) {
 	case '"', '\'':
 		text, n, err := unquote(s)
 		if err == nil && n < len(s) && s[n] != ' ' && s[n] != '\t' {
-			err = fmt.Errorf("no blank after the quoted word %.20s", s)
+			err = fmt.Errorf("missing space after quoted token %.20s", s)
 		}
 		return token{text: text, quoted: true}, n, err
 	}
@@ -56,7 +59,7 @@ func nextToken(s string) (token, int, error) {
 	return token{text: s[:end]}, end, nil
 }
 
-// unquote reads the quoted word at the start of s and returns it with the number of bytes it takes.
+// unquote parses the quoted token at the start of s. It returns the token's text and the number of bytes consumed.
 func unquote(s string) (string, int, error) {
 	var b strings.Builder
 	quote := s[0]
@@ -80,7 +83,8 @@ func unquote(s string) (string, int, error) {
 	return "", 0, fmt.Errorf("unbalanced quotes")
 }
 
-// unescape writes the byte that the escape after a backslash stands for and returns how many bytes the escape takes.
+// unescape decodes the escape sequence at the start of s, which follows a backslash. It writes the byte to b and
+// returns the number of bytes consumed.
 func unescape(b *strings.Builder, s string) (int, error) {
 	if s[0] == 'x' {
 		if len(s) < 3 {
@@ -104,7 +108,7 @@ func unescape(b *strings.Builder, s string) (int, error) {
 
 var macro = regexp.MustCompile(`(?s)^%(rep|seq|pairs)\((.*)\)$`)
 
-// expand turns one token into the arguments it stands for.
+// expand returns the arguments that a token expands to.
 func expand(t token, vars map[string]string) ([]string, error) {
 	if t.quoted {
 		return []string{t.text}, nil

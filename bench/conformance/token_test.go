@@ -46,12 +46,12 @@ func TestTokenize(t *testing.T) {
 func TestTokenizeRejectsInvalidInput(t *testing.T) {
 	for _, line := range []string{`SET "a`, `SET 'a`, `SET "a"b`, `SET "\x1"`, `SET "\xzz"`} {
 		if toks, err := tokenize(line); err == nil {
-			t.Errorf("%s: got %v", line, toks)
+			t.Errorf("%s: got %v, want an error", line, toks)
 		}
 	}
 	for _, macro := range []string{"%rep(a)", "%rep(a,-1)", "%rep(a,99999999999)", "%seq(a,2,1)", "%seq(a,b,c)", "%pairs(a,1,2)"} {
 		if got, err := expand(token{text: macro}, nil); err == nil {
-			t.Errorf("%s: got %d words", macro, len(got))
+			t.Errorf("%s: got %d arguments, want an error", macro, len(got))
 		}
 	}
 }
@@ -59,10 +59,10 @@ func TestTokenizeRejectsInvalidInput(t *testing.T) {
 func TestParseFileRejectsInvalidInput(t *testing.T) {
 	for src, part := range map[string]string{
 		"GET k":                         "before the first case",
-		"=== a\nGET k\n=== a\nGET k":    "a second case",
+		"=== a\nGET k\n=== a\nGET k":    "duplicate case",
 		"=== a\nget k":                  "unknown directive",
 		"=== a\nmask":                   "command is missing",
-		"=== a\nread 2 GET":             "one too many",
+		"=== a\nread 2 GET":             "not allowed here",
 		"=== a\nread two":               "invalid syntax",
 		"=== a\n@0 GET k":               "bad connection",
 		"=== a\nresp 4":                 "resp",

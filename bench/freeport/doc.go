@@ -1,2 +1,2 @@
-// Package freeport finds ports of the loopback for servers that are about to be started.
+// Package freeport finds free loopback ports for servers that are about to be started.
 package freeport

@@ -8,16 +8,15 @@ import (
 	"sync/atomic"
 )
 
-// The range that is searched lies below that from which systems take ports for outgoing
-// connections, so that a port is still free when its server has been started, or is
-// started again. Processes that search at the same time begin anywhere in it.
+// The searched range lies below the operating system's ephemeral port range, so that a port is still free when its
+// server starts or restarts. Each process starts at a random point in the range, because several may search at once.
 const firstPort, portCount = 12000, 18000
 
-// next is where the search goes on.
+// next is the position at which the search continues.
 var next atomic.Int32
 
-// Find returns n different ports on which nobody listens, by TCP or UDP. Those that it
-// returns together may be in a row, and are in order unless the range begins anew.
+// Find returns n distinct ports that are free for both TCP and UDP. The ports may be consecutive, and are in ascending
+// order unless the search wraps around.
 func Find(n int) (ports []int, err error) {
 	next.CompareAndSwap(0, 1+rand.Int32N(portCount))
 	for range portCount {
@@ -29,7 +28,7 @@ func Find(n int) (ports []int, err error) {
 			ports = append(ports, port)
 		}
 	}
-	return nil, errors.New("there are no free ports")
+	return nil, errors.New("no free ports")
 }
 
 func isFree(port int) bool {

@@ -15,14 +15,14 @@ func TestFind(t *testing.T) {
 		}
 		for _, p := range ports {
 			if seen[p] || p < firstPort || p >= firstPort+portCount {
-				t.Errorf("port %d, after %v", p, seen)
+				t.Errorf("port %d is a duplicate or out of range; already seen %v", p, seen)
 			}
 			seen[p] = true
 		}
 	}
 }
 
-// A port that somebody has, if only by UDP, is passed over.
+// Find skips a port that is in use, even if only for UDP.
 func TestFindSkipsUsedPorts(t *testing.T) {
 	ports, err := Find(1)
 	if err != nil {
@@ -33,7 +33,7 @@ func TestFindSkipsUsedPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	next.Add(-1) // so that the search comes by
+	next.Add(-1) // make the search revisit the port
 	if again, err := Find(1); err != nil || again[0] == ports[0] {
 		t.Error(again, err)
 	}

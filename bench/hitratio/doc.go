@@ -1,9 +1,9 @@
-// Package hitratio compares how well Troupe and redis-server keep what is asked for, as caches with the same maxmemory.
+// Package hitratio compares the cache hit ratios of Troupe and redis-server at the same maxmemory.
 //
-// Clients ask for keys by Zipf's law and set those that are not there. Both servers get the same requests. In a plain run
-// that is a short look, which takes some seconds and needs a redis-server. More of them, with a table:
+// Clients request keys with a Zipf distribution and set the ones that miss. Both servers receive the same requests. The
+// default run takes a few seconds and needs redis-server. For a longer run that logs its results:
 //
 //	go test ./bench/hitratio -v -requests 5000000 -limit 64mb -timeout 1h
 //
-// LRU clocks tick once a second in both servers: the longer it runs the more they can tell apart.
+// The LRU clock of both servers has a resolution of one second, so a longer run ranks keys more accurately.
 package hitratio

@@ -13,17 +13,17 @@ import (
 )
 
 var (
-	requests = flag.Int("requests", 150_000, "how many keys are asked for")
-	limit    = flag.String("limit", "10mb", "maxmemory of both")
-	skew     = flag.Float64("skew", 1.01, "the exponent of Zipf's law, above 1")
+	requests = flag.Int("requests", 150_000, "number of GET requests")
+	limit    = flag.String("limit", "10mb", "maxmemory for both servers")
+	skew     = flag.Float64("skew", 1.01, "Zipf exponent; must be above 1")
 )
 
 const (
 	keys         = 1_000_000
 	valueSize    = 100
-	batch        = 256 // requests in one pipeline
+	batch        = 256 // requests per pipeline
 	replyTimeout = time.Minute
-	// worse is by how much less may be found than in redis-server: what chance does to a short run.
+	// tolerance is how far Troupe's hit ratio may fall below redis-server's, to allow for noise in a short run.
 	tolerance = 0.01
 )
 
@@ -38,14 +38,14 @@ func TestHitRatio(t *testing.T) {
 					return
 				}
 				if try == tries {
-					t.Fatalf("troupe finds %.2f %% of what is asked for, redis-server %.2f %%", 100*troupe, 100*redis)
+					t.Fatalf("hit ratio: troupe %.2f%%, redis-server %.2f%%", 100*troupe, 100*redis)
 				}
 			}
 		})
 	}
 }
 
-// compare asks redis-server and troupe for the same keys, and returns which parts of them they had.
+// compare sends the same requests to redis-server and Troupe, and returns their hit ratios.
 func compare(t *testing.T, policy string) (redis, troupe float64) {
 	t.Helper()
 	servers := []*cache{
@@ -57,20 +57,20 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 	for n := 0; n < *requests; n += batch {
 		wanted := make([]string, batch)
 		for i := range wanted {
-			// Neighbours by rank are no neighbours by name.
+			// Scatter the ranks, so that popular keys do not have adjacent names.
 			wanted[i] = "key:" + strconv.FormatUint(zipf.Uint64()*2654435761%keys, 10)
 		}
 		for _, c := range servers {
-			c.request(wanted, n >= *requests/2) // until then it fills up
+			c.request(wanted, n >= *requests/2) // the first half warms up the cache
 		}
 	}
 	redis, troupe = servers[0].ratio(), servers[1].ratio()
-	t.Logf("%s, %s: redis-server finds %.2f %% and has %s keys, troupe %.2f %% and %s", policy, *limit,
+	t.Logf("%s, %s: redis-server hit %.2f%% with %s keys, troupe hit %.2f%% with %s keys", policy, *limit,
 		100*redis, servers[0].do("DBSIZE"), 100*troupe, servers[1].do("DBSIZE"))
 	return redis, troupe
 }
 
-// cache is a server that is used as one.
+// cache is a client that uses a server as a cache.
 type cache struct {
 	t              *testing.T
 	conn           *client.Conn
@@ -102,7 +102,7 @@ func (c *cache) do(args ...string) string {
 
 func (c *cache) ratio() float64 { return float64(c.hits) / float64(c.requests) }
 
-// ask asks for keys, and sets those that are not there.
+// request reads keys and sets the ones that miss.
 func (c *cache) request(wanted []string, counts bool) {
 	c.t.Helper()
 	var gets, sets []byte

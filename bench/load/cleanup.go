@@ -12,18 +12,17 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// sweepTime is how long the deletion of a run's keys may take: a hundred million of them
-// are deleted in about two minutes.
+// deleteKeysTimeout limits the deletion of a run's keys. Deleting 100 million keys takes about two minutes.
 const deleteKeysTimeout = 3 * time.Minute
 
-// trace is a request that has written to the target, or may have.
+// sentCommand is a command that may have written keys to the target.
 type sentCommand struct {
 	args     []string
 	shape    workload.Shape
-	standard bool // redis-benchmark may have sent it, in words of its own
+	standard bool // redis-benchmark may have sent its own variant of it
 }
 
-// leave notes what a workload sends, so that its keys can be found again.
+// recordKeys records the commands of a workload, so that deleteKeys can find their keys.
 func (r *run) recordKeys(w workload.Workload, shape workload.Shape) {
 	requests := w.Request
 	if w.Prefill != nil {
@@ -34,8 +33,8 @@ func (r *run) recordKeys(w workload.Workload, shape workload.Shape) {
 	}
 }
 
-// sweep deletes the keys that this run has written to the target, and no others, so that
-// the next run finds the server as this one did. It does so also if ctx has ended.
+// deleteKeys deletes exactly the keys that this run wrote to the target, which leaves the server as it was found. It
+// runs even if ctx has been cancelled.
 func (r *run) deleteKeys(ctx context.Context) error {
 	if r.cfg.KeepKeys || len(r.sent) == 0 || r.cfg.TargetNodes > 0 {
 		return nil
@@ -46,7 +45,7 @@ func (r *run) deleteKeys(ctx context.Context) error {
 	for _, t := range r.sent {
 		names, err := r.sides[0].KeysOf(ctx, t.args)
 		if err != nil {
-			return fmt.Errorf("finding the keys of this run: %w", err)
+			return fmt.Errorf("finding the benchmark's keys: %w", err)
 		}
 		for _, name := range names {
 			if keys[name].Keys < t.shape.Keys {
@@ -57,21 +56,21 @@ func (r *run) deleteKeys(ctx context.Context) error {
 			}
 		}
 	}
-	return r.progress.during("deleting the keys of this run", func() error {
+	return r.progress.during("deleting the benchmark's keys", func() error {
 		if err := r.unlink(ctx, keys); err != nil {
-			return fmt.Errorf("deleting the keys of this run: %w", err)
+			return fmt.Errorf("deleting the benchmark's keys: %w", err)
 		}
 		return nil
 	})
 }
 
-// unlink deletes keys, or all that their names stand for.
+// unlink deletes the given keys. A name with a placeholder stands for every key that it can expand to.
 func (r *run) unlink(ctx context.Context, keys map[string]workload.Shape) error {
 	job, err := r.newJob(ctx, r.sides[0], workload.Workload{}, 1)
 	if err != nil {
 		return err
 	}
-	var single workload.Prefill // one job for all names of one key each: a job opens connections
+	var single workload.Prefill // names without placeholders share one job, because each job opens connections
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		request := []string{"UNLINK", name}
 		k, drawn := workload.NewKey(name)

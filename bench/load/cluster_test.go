@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// liveCluster is a Redis Cluster in the role of the cluster under test.
+// liveCluster starts a Redis Cluster to act as the target.
 func liveCluster(t *testing.T) *target.Started {
 	t.Helper()
 	requireTools(t, "redis-server")
@@ -36,12 +36,11 @@ func tinyCluster(c *target.Started) Config {
 	return cfg
 }
 
-// TestEveryWorkloadOnAClusterBesideBothPeers: slot-aware clients with hash tags,
-// as a Redis Cluster wants them, on both clusters and on the single server.
+// Every workload runs with slot-aware clients and hash tags against a Redis Cluster target and both kinds of peer.
 func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	c := liveCluster(t)
 	cfg := tinyCluster(c)
-	cfg.Addrs = cfg.Addrs[:1] // the others are found
+	cfg.Addrs = cfg.Addrs[:1] // the other nodes are discovered
 	cfg.SlotAware, cfg.HashTags, cfg.Flush = true, true, true
 	cfg.Workloads = []string{"all", "fill", "idle"}
 	cfg.Peers = []string{PeerRedis, PeerCluster}
@@ -68,7 +67,7 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 		t.Errorf("%+v", r.Memory)
 	}
 	if strings.Contains(stdout, "hash tag") {
-		t.Errorf("a note that sides differ, though all have hash tags:\n%s", stdout)
+		t.Errorf("unexpected note about hash tags, although all sides use them:\n%s", stdout)
 	}
 	for _, p := range r.Peers {
 		for addr := range strings.SplitSeq(p.Addr, ",") {
@@ -80,7 +79,7 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	}
 }
 
-// TestClusterPeerOfOneServer: the target gets the plain load, the peer what it takes.
+// With a standalone target and a Redis Cluster peer, only the peer gets hash tags.
 func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	server := liveTarget(t)
 	cfg := tiny(server.Addr)
@@ -89,7 +88,7 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	cfg.Peers = []string{PeerCluster}
 	cfg.Out = filepath.Join(t.TempDir(), "r.json")
 	stdout, _ := mustRun(t, cfg)
-	stdout = strings.ReplaceAll(stdout, "\n  ", " ") // notes as they were before they were wrapped
+	stdout = strings.ReplaceAll(stdout, "\n  ", " ") // undo the line wrapping of notes
 	r := readReport(t, cfg.Out)
 	for _, row := range r.Rows {
 		if row.Driver != DriverBuiltin || len(row.Peers) != 1 || row.Peers[0].Name != "peer" {
@@ -97,8 +96,8 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"note: MGET: all keys of a request have one hash tag at the peer, a Redis Cluster",
-		"note: SET was driven by the built-in driver",
+		"note: MGET: the keys of each request share a hash tag on the peer, because Redis Cluster",
+		"note: SET used the built-in driver",
 	} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("no %q in\n%s", want, stdout)
@@ -106,12 +105,12 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	}
 }
 
-// TestWhatARedisClusterRefusesSaysWhatToGive.
+// When Redis Cluster rejects the load, the error names the flag that fixes it.
 func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 	c := liveCluster(t)
 	for want, change := range map[string]func(*Config){
-		"its clients must be --slot-aware":            func(c *Config) { c.Workloads = []string{"SET"} },
-		"it takes several keys only with --hash-tags": func(c *Config) { c.Workloads, c.SlotAware = []string{"MSET"}, true },
+		"this server requires --slot-aware": func(c *Config) { c.Workloads = []string{"SET"} },
+		"this server requires --hash-tags":  func(c *Config) { c.Workloads, c.SlotAware = []string{"MSET"}, true },
 	} {
 		cfg := tinyCluster(c)
 		cfg.Flush = true
@@ -150,7 +149,7 @@ func TestWatchCluster(t *testing.T) {
 	}
 }
 
-// TestWatchGoesOnThroughErrors and says what they were.
+// A watch continues through error replies and reports them.
 func TestWatchContinuesThroughErrors(t *testing.T) {
 	server := fakeServer(t, func(args []string) string {
 		if args[0] == "GET" {
@@ -183,8 +182,8 @@ func TestCheckKeyCount(t *testing.T) {
 		ok            bool
 	}{
 		{[]int64{0}, []int64{10}, true},
-		{[]int64{1, 2}, []int64{7, 6}, true},   // each its own
-		{[]int64{3, 3}, []int64{13, 13}, true}, // each all there are
+		{[]int64{1, 2}, []int64{7, 6}, true},   // each server counts its own keys
+		{[]int64{3, 3}, []int64{13, 13}, true}, // each server counts all keys
 		{[]int64{0, 0}, []int64{10, 9}, false},
 		{[]int64{0, 0}, []int64{4, 5}, false},
 	} {
@@ -196,17 +195,17 @@ func TestCheckKeyCount(t *testing.T) {
 
 func TestValidateNamesTheClusterFlag(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"0 addresses":             func(c *Config) { c.Addrs = nil },
-		"give it once":            func(c *Config) { c.Addrs = []string{"a:1", "a:1"} },
-		"--target-pid is for one": func(c *Config) { c.Addrs, c.TargetPID = []string{"a:1", "b:1"}, 5 },
-		"--target-cluster 33":     func(c *Config) { c.TargetNodes = maxTargetNodes + 1 },
-		`--peer "frob"`:           func(c *Config) { c.Peers = []string{"frob"} },
-		`--peer "redis": give it`: func(c *Config) { c.Peers = []string{"redis", "redis"} },
-		"--rate -1":               func(c *Config) { c.WatchLatency, c.Rate = true, -1 },
-		"--rate is for":           func(c *Config) { c.Rate = 1 },
-		"leave out --peer":        func(c *Config) { c.WatchLatency, c.Peers = true, []string{"redis"} },
-		"lasts for --duration":    func(c *Config) { c.WatchLatency, c.Requests = true, 5 },
-		"has no requests":         func(c *Config) { c.WatchLatency, c.Workloads = true, []string{"fill"} },
+		"0 addresses":           func(c *Config) { c.Addrs = nil },
+		"listed more than once": func(c *Config) { c.Addrs = []string{"a:1", "a:1"} },
+		"--target-pid applies only to a single server": func(c *Config) { c.Addrs, c.TargetPID = []string{"a:1", "b:1"}, 5 },
+		"--target-cluster 33":                          func(c *Config) { c.TargetNodes = maxTargetNodes + 1 },
+		`--peer "frob"`:                                func(c *Config) { c.Peers = []string{"frob"} },
+		`--peer "redis": listed more than once`:        func(c *Config) { c.Peers = []string{"redis", "redis"} },
+		"--rate -1":                                    func(c *Config) { c.WatchLatency, c.Rate = true, -1 },
+		"--rate requires":                              func(c *Config) { c.Rate = 1 },
+		"cannot be combined with --peer":               func(c *Config) { c.WatchLatency, c.Peers = true, []string{"redis"} },
+		"requires a positive --duration":               func(c *Config) { c.WatchLatency, c.Requests = true, 5 },
+		"measures only memory":                         func(c *Config) { c.WatchLatency, c.Workloads = true, []string{"fill"} },
 	} {
 		c := DefaultConfig()
 		change(&c)
@@ -217,6 +216,6 @@ func TestValidateNamesTheClusterFlag(t *testing.T) {
 	c := DefaultConfig()
 	c.Addrs, c.TargetNodes = nil, 3
 	if err := c.Validate(); err != nil {
-		t.Errorf("a target that is started needs no address: %v", err)
+		t.Errorf("a target started by the benchmark should need no address: %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// The drivers and memory workloads by name.
+// Names of the drivers and the memory workloads.
 const (
 	DriverBuiltin        = "builtin"
 	DriverRedisBenchmark = "redis-benchmark"
@@ -21,80 +21,78 @@ const (
 	MemoryIdle = "idle" // RSS per idle connection, and CPU share
 )
 
-// The groups of workloads by name.
+// Names of the workload groups.
 const (
-	allWorkloads = "all"   // the suite
-	allTypes     = "types" // what each type of value costs
+	allWorkloads = "all"   // the standard suite
+	allTypes     = "types" // the per-data-type workloads
 )
 
-// The peers by name.
+// Names of the peers that the target can be compared with.
 const (
-	PeerRedis   = "redis"   // one redis-server
-	PeerCluster = "cluster" // a Redis Cluster of three
-	PeerTroupe  = "troupe=" // and the path of another binary of Troupe
+	PeerRedis   = "redis"   // a single redis-server
+	PeerCluster = "cluster" // a three-node Redis Cluster
+	PeerTroupe  = "troupe=" // followed by the path of another Troupe binary
 )
 
-// Bounds of the configuration.
+// Limits on the configuration.
 const (
-	// maxPipeline keeps one connection's requests and replies within the usual
-	// output limits of servers; deeper pipelines no longer gain anything.
+	// maxPipeline keeps one connection's requests and replies within the usual output buffer limits of servers. Deeper
+	// pipelines do not improve throughput.
 	maxPipeline = 10_000
-	// maxClients is what one address can have open to one port of another.
+	// maxClients is about the number of connections that one source address can open to one destination port.
 	maxClients = 28_000
-	// maxKeys keeps the expected memory of a machine in sight and key digits in place.
+	// maxKeys keeps the data set within plausible memory sizes, and key numbers within their fixed width.
 	maxKeys = 1_000_000_000
-	// maxValueSize keeps a whole pipeline's copy per connection in memory; see maxPipelineBytes.
+	// maxValueSize is limited because each connection holds a copy of a whole pipeline; see maxPipelineBytes.
 	maxValueSize = 16 << 20
-	// maxPipelineBytes bounds what one connection sends at once.
+	// maxPipelineBytes limits how much one connection sends at once.
 	maxPipelineBytes = 64 << 20
-	// maxThreads is far beyond what any one server can be fed with.
+	// maxThreads is far more than it takes to saturate any single server.
 	maxThreads = 256
-	// maxSkew is where nearly every draw is the first key.
+	// maxSkew is the exponent at which nearly every draw returns the first key.
 	maxSkew = 10
-	// maxAddrs bounds what one run is spread over.
+	// maxAddrs limits the number of addresses that one run uses.
 	maxAddrs = 256
-	// maxTargetNodes is what one machine can still start and the load tell apart.
+	// maxTargetNodes is about the largest cluster that one machine can usefully start and measure.
 	maxTargetNodes = 32
-	// maxRate is far beyond what the driver of a steady load can send.
+	// maxRate is far more than the steady-load driver can send.
 	maxRate = 10_000_000
 )
 
-// Config is everything about a run. DefaultConfig gives the values that a flag
-// which was not given stands for.
+// Config describes a benchmark run. DefaultConfig returns the defaults of the corresponding flags.
 type Config struct {
-	// Addrs are where the load goes, each as host:port: the server under test, or
-	// several that together are one store. Clients are spread evenly over them.
+	// Addrs holds the host:port of the server under test, or of several servers that form one store. Clients are spread
+	// evenly across them.
 	Addrs []string
-	// SlotAware makes the target's clients ask CLUSTER SLOTS and send each command
-	// of one key to the owner of its slot. Those of several keys go to any owner.
+	// SlotAware makes the target's clients query CLUSTER SLOTS and send each single-key command to the primary of its
+	// slot. Multi-key commands go to any primary.
 	SlotAware bool
-	// HashTags gives all keys of a request one hash tag, at the target and at all
-	// peers, as a Redis Cluster wants it.
+	// HashTags gives all keys of a request the same hash tag, as Redis Cluster requires. It applies to the target and
+	// to all peers.
 	HashTags bool
-	// TargetNodes starts the target: a cluster of so many nodes, by Launch. 0: it
-	// runs already.
+	// TargetNodes is the size of a cluster to start with Launch and use as the target. If it is 0, the target is
+	// already running.
 	TargetNodes int
-	// Launch is also how a PeerTroupe is started, but for the program.
+	// Launch describes how nodes are started. A PeerTroupe is started the same way, with a different program.
 	Launch target.Launch
-	// Username and Password log in where the server asks for it. An empty
-	// Password does not log in; an empty Username is the default user.
+	// Username and Password are used to authenticate. An empty Password skips authentication, and an empty Username
+	// means the default user.
 	Username, Password string
-	// TargetPID is the server's process on this machine. 0 finds it out by INFO.
+	// TargetPID is the process ID of the server on this machine. If it is 0, the ID is taken from INFO.
 	TargetPID int
 
-	// Workloads are names of Workloads(), "all" for the suite, "types" for one of each
-	// type's commands, and the memory workloads "fill" and "idle", which always run first.
+	// Workloads lists names from the Workloads function, "all" for the standard suite, or "types" for the per-data-type
+	// workloads. The memory workloads "fill" and "idle" always run first.
 	Workloads []string
-	// Commands are workloads of one command each, as workload.Custom takes them. They
-	// run after Workloads.
+	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
-	// Pipelines are the numbers of requests sent before replies are read; each
-	// workload runs with each.
+	// Pipelines lists the pipeline depths, that is, how many requests are sent before replies are read. Every workload
+	// runs at every depth.
 	Pipelines []int
-	// Keys is how many different keys, fields or members there are.
+	// Keys is the number of distinct keys, fields or members.
 	Keys int
-	// Collections is how many lists, hashes, sets and sorted sets share them
-	// (redis-benchmark always uses one of each).
+	// Collections is the number of lists, hashes, sets and sorted sets that the elements are spread across.
+	// redis-benchmark always uses one of each.
 	Collections int
 	// ValueSize is the length of values in bytes.
 	ValueSize int
@@ -102,61 +100,59 @@ type Config struct {
 	Clients int
 	// Threads is the number of event loops of the built-in driver.
 	Threads int
-	// Skew is the exponent of the keys' zipf distribution; 0 is uniform, 0.99 customary.
+	// Skew is the exponent of the Zipf distribution of keys. 0 is uniform, and 0.99 is the customary skewed value.
 	Skew float64
 	// Seed makes keys and values reproducible.
 	Seed uint64
 
-	// Rounds is how many measured rounds a workload and pipeline gets.
+	// Rounds is the number of measured rounds for each workload and pipeline depth.
 	Rounds int
-	// Warmup is how many rounds go before them unmeasured.
+	// Warmup is the number of unmeasured rounds that precede them.
 	Warmup int
-	// Requests ends a round after so many requests. 0: Duration ends it.
+	// Requests is the number of requests in a round. If it is 0, a round lasts for Duration.
 	Requests int
 	// Duration is the length of a round when Requests is 0.
 	Duration time.Duration
 
-	// Driver is DriverBuiltin or DriverRedisBenchmark. Workloads that
-	// redis-benchmark cannot send use the built-in one, and the report says so.
+	// Driver is DriverBuiltin or DriverRedisBenchmark. Workloads that redis-benchmark cannot send use the built-in
+	// driver, and the report notes this.
 	Driver string
 	// RedisBenchmark is the redis-benchmark binary.
 	RedisBenchmark string
 
-	// Flush deletes everything on the target before each workload. Without it
-	// the target must be empty at the beginning.
+	// Flush deletes all data on the target before each workload. Without it, the target must be empty at the start.
 	Flush bool
-	// KeepKeys leaves the keys of the run at the target, which else deletes them.
+	// KeepKeys leaves the run's keys on the target. By default they are deleted at the end.
 	KeepKeys bool
-	// Peers are started beside the target and compared with it: PeerRedis, PeerCluster,
-	// PeerTroupe.
+	// Peers lists the servers to start and compare with the target: PeerRedis, PeerCluster or PeerTroupe.
 	Peers []string
 	// PeerServer is the redis-server binary.
 	PeerServer string
 
-	// FillKeys and FillValueSize shape "fill": so many keys of 16 bytes with
-	// values of so many bytes.
+	// FillKeys is the number of 16-byte keys that "fill" writes, and FillValueSize is the size of their values in
+	// bytes.
 	FillKeys, FillValueSize int
-	// IdleClients is how many connections "idle" opens.
+	// IdleClients is the number of connections that "idle" opens.
 	IdleClients int
-	// IdleDuration is how long "idle" watches the server's CPU.
+	// IdleDuration is how long "idle" measures the server's CPU usage.
 	IdleDuration time.Duration
-	// Settle is how long a server may tidy up before its memory is read.
+	// Settle is how long to let a server's memory usage settle before reading it.
 	Settle time.Duration
 
-	// WatchLatency keeps a steady load up for Duration in place of the rounds, and
-	// tells latencies and errors of each second.
+	// WatchLatency replaces the rounds with a steady load that lasts for Duration, and reports latency and errors every
+	// second.
 	WatchLatency bool
-	// Rate is how many requests a second of that load are due; 0: as many as are answered.
+	// Rate is the target rate of the steady load in requests per second. 0 means unthrottled.
 	Rate int
 
-	// Out is the file for the JSON report; "" writes none.
+	// Out is the path of the JSON report. If it is empty, no report is written.
 	Out string
-	// Chart is the file for the chart, ending in .svg, .html or .htm; "" writes none.
+	// Chart is the path of the chart, ending in .svg, .html or .htm. If it is empty, no chart is written.
 	Chart string
 }
 
-// DefaultConfig compares nothing and measures every timed workload for a short
-// while, with the key space and clients of redis-benchmark-like practice.
+// DefaultConfig returns a configuration that briefly measures each workload of the standard suite, without peers. The
+// number of keys and clients is typical of redis-benchmark runs.
 func DefaultConfig() Config {
 	return Config{
 		Addrs:          []string{"127.0.0.1:6379"},
@@ -176,19 +172,18 @@ func DefaultConfig() Config {
 		PeerServer:     "redis-server",
 		FillKeys:       1_000_000,
 		FillValueSize:  32,
-		IdleClients:    5000, // half of what servers admit when not told
+		IdleClients:    5000, // half the default maxclients
 		IdleDuration:   5 * time.Second,
 		Settle:         3 * time.Second,
 	}
 }
 
-// Workloads returns every name that Config.Workloads takes besides "all".
+// Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
 	return slices.Concat(workload.Names(), workload.TypeNames(), []string{MemoryFill, MemoryIdle})
 }
 
-// Validate returns all that is wrong with the configuration, each error naming
-// the flag and what it takes.
+// Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
 func (c *Config) Validate() error {
 	return errors.Join(c.validateTarget(), c.validatePeers(), c.validateLoad(), c.validateRounds(), c.validateWatch(), c.validateMemory())
 }
@@ -196,27 +191,27 @@ func (c *Config) Validate() error {
 func (c *Config) validateTarget() error {
 	var errs []error
 	if n := len(c.Addrs); (n == 0 && c.TargetNodes == 0) || n > maxAddrs {
-		errs = append(errs, fmt.Errorf("%d addresses: give 1 to %d", n, maxAddrs))
+		errs = append(errs, fmt.Errorf("got %d addresses, expected 1 to %d", n, maxAddrs))
 	}
 	for i, addr := range c.Addrs {
 		if _, port, err := net.SplitHostPort(addr); err != nil || port == "" {
-			errs = append(errs, fmt.Errorf("address %q: give host:port, such as 127.0.0.1:6379", addr))
+			errs = append(errs, fmt.Errorf("address %q: expected host:port, such as 127.0.0.1:6379", addr))
 		}
 		if slices.Contains(c.Addrs[:i], addr) {
-			errs = append(errs, fmt.Errorf("address %q: give it once", addr))
+			errs = append(errs, fmt.Errorf("address %q: listed more than once", addr))
 		}
 	}
 	if c.TargetNodes < 0 || c.TargetNodes > maxTargetNodes {
-		errs = append(errs, fmt.Errorf("--target-cluster %d: give a number from 1 to %d, or 0 to measure what runs", c.TargetNodes, maxTargetNodes))
+		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a running server", c.TargetNodes, maxTargetNodes))
 	}
 	if c.TargetPID < 0 {
-		errs = append(errs, fmt.Errorf("--target-pid %d: give a process id, or 0 to find it out", c.TargetPID))
+		errs = append(errs, fmt.Errorf("--target-pid %d: must be a process ID, or 0 to detect it", c.TargetPID))
 	}
 	if c.TargetPID > 0 && (len(c.Addrs) > 1 || c.TargetNodes > 0) {
-		errs = append(errs, errors.New("--target-pid is for one server: the processes of several are found out"))
+		errs = append(errs, errors.New("--target-pid applies only to a single server; the processes of a cluster are detected automatically"))
 	}
 	if c.Username != "" && c.Password == "" {
-		errs = append(errs, errors.New("--user without --pass: give both"))
+		errs = append(errs, errors.New("--user requires --pass"))
 	}
 	if _, err := chartWriter(c.Chart); c.Chart != "" && err != nil {
 		errs = append(errs, err)
@@ -228,10 +223,10 @@ func (c *Config) validatePeers() error {
 	var errs []error
 	for i, name := range c.Peers {
 		if name != PeerRedis && name != PeerCluster && (!strings.HasPrefix(name, PeerTroupe) || name == PeerTroupe) {
-			errs = append(errs, fmt.Errorf("--peer %q: give %s, %s, %sPATH of another binary of Troupe, or several with commas", name, PeerRedis, PeerCluster, PeerTroupe))
+			errs = append(errs, fmt.Errorf("--peer %q: expected %s, %s, %sPATH for another Troupe binary, or a comma-separated list of these", name, PeerRedis, PeerCluster, PeerTroupe))
 		}
 		if slices.Contains(c.Peers[:i], name) {
-			errs = append(errs, fmt.Errorf("--peer %q: give it once", name))
+			errs = append(errs, fmt.Errorf("--peer %q: listed more than once", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -240,23 +235,23 @@ func (c *Config) validatePeers() error {
 func (c *Config) validateWatch() error {
 	var errs []error
 	if c.Rate < 0 || c.Rate > maxRate {
-		errs = append(errs, fmt.Errorf("--rate %d: give requests a second up to %d, or 0 for as many as are answered", c.Rate, maxRate))
+		errs = append(errs, fmt.Errorf("--rate %d: must be at most %d requests per second, or 0 for unthrottled", c.Rate, maxRate))
 	}
 	if !c.WatchLatency {
 		if c.Rate != 0 {
-			errs = append(errs, errors.New("--rate is for --watch-latency: rounds send as fast as they are answered"))
+			errs = append(errs, errors.New("--rate requires --watch-latency; benchmark rounds are always unthrottled"))
 		}
 		return errors.Join(errs...)
 	}
 	if len(c.Peers) > 0 {
-		errs = append(errs, errors.New("--watch-latency watches one target: leave out --peer"))
+		errs = append(errs, errors.New("--watch-latency cannot be combined with --peer"))
 	}
 	if c.Requests > 0 || c.Duration <= 0 {
-		errs = append(errs, errors.New("--watch-latency lasts for --duration: give one, and no --requests"))
+		errs = append(errs, errors.New("--watch-latency requires a positive --duration and cannot be combined with --requests"))
 	}
 	for _, name := range c.Workloads {
 		if strings.EqualFold(name, MemoryFill) || strings.EqualFold(name, MemoryIdle) {
-			errs = append(errs, fmt.Errorf("--workloads %s has no requests to watch: leave out --watch-latency", name))
+			errs = append(errs, fmt.Errorf("--workloads %s measures only memory and cannot be combined with --watch-latency", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -266,7 +261,7 @@ func (c *Config) validateLoad() error {
 	var errs []error
 	check := func(flag string, value, low, high int) {
 		if value < low || value > high {
-			errs = append(errs, fmt.Errorf("--%s %d: give a number from %d to %d", flag, value, low, high))
+			errs = append(errs, fmt.Errorf("--%s %d: must be between %d and %d", flag, value, low, high))
 		}
 	}
 	check("keys", c.Keys, 1, maxKeys)
@@ -274,20 +269,20 @@ func (c *Config) validateLoad() error {
 	check("value-size", c.ValueSize, 0, maxValueSize)
 	check("clients", c.Clients, 1, maxClients)
 	check("threads", c.Threads, 1, maxThreads)
-	if !(c.Skew >= 0 && c.Skew <= maxSkew) { // the negation refuses NaN too
-		errs = append(errs, fmt.Errorf("--skew %v: give a zipf exponent from 0 (uniform) to %d", c.Skew, maxSkew))
+	if !(c.Skew >= 0 && c.Skew <= maxSkew) { // the negation also rejects NaN
+		errs = append(errs, fmt.Errorf("--skew %v: must be a Zipf exponent between 0 (uniform) and %d", c.Skew, maxSkew))
 	}
 	if len(c.Pipelines) == 0 {
-		errs = append(errs, errors.New("--pipelines: give at least one number"))
+		errs = append(errs, errors.New("--pipelines: at least one number is required"))
 	}
 	for _, p := range c.Pipelines {
 		check("pipelines", p, 1, maxPipeline)
 		if sent := p * workload.KeysPerMulti * c.ValueSize; p > 0 && sent > maxPipelineBytes {
-			errs = append(errs, fmt.Errorf("--pipelines %d with --value-size %d: a connection would send up to %d bytes at once; keep it below %d", p, c.ValueSize, sent, maxPipelineBytes))
+			errs = append(errs, fmt.Errorf("--pipelines %d with --value-size %d: a connection would send up to %d bytes at once; the limit is %d", p, c.ValueSize, sent, maxPipelineBytes))
 		}
 	}
 	if len(c.Workloads)+len(c.Commands) == 0 {
-		errs = append(errs, errors.New("--workloads: give at least one name, or all"))
+		errs = append(errs, errors.New("--workloads: at least one name is required, such as all"))
 	}
 	for _, text := range c.Commands {
 		if _, err := workload.Custom(text, workload.Shape{}); err != nil {
@@ -297,7 +292,7 @@ func (c *Config) validateLoad() error {
 	known := append(Workloads(), allWorkloads, allTypes)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
-			errs = append(errs, fmt.Errorf("--workloads %q: give some of %s, all, or types", name, strings.Join(Workloads(), ", ")))
+			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s, all or types", name, strings.Join(Workloads(), ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -306,16 +301,16 @@ func (c *Config) validateLoad() error {
 func (c *Config) validateRounds() error {
 	var errs []error
 	if c.Rounds < 1 {
-		errs = append(errs, fmt.Errorf("--rounds %d: give at least 1", c.Rounds))
+		errs = append(errs, fmt.Errorf("--rounds %d: must be at least 1", c.Rounds))
 	}
 	if c.Warmup < 0 {
-		errs = append(errs, fmt.Errorf("--warmup %d: give 0 or more rounds", c.Warmup))
+		errs = append(errs, fmt.Errorf("--warmup %d: must not be negative", c.Warmup))
 	}
 	if c.Requests < 0 {
-		errs = append(errs, fmt.Errorf("--requests %d: give a count, or 0 to measure for --duration", c.Requests))
+		errs = append(errs, fmt.Errorf("--requests %d: must be positive, or 0 to measure for --duration", c.Requests))
 	}
 	if c.Requests == 0 && c.Duration <= 0 {
-		errs = append(errs, fmt.Errorf("--duration %v: give a time such as 2s, or --requests", c.Duration))
+		errs = append(errs, fmt.Errorf("--duration %v: must be positive, such as 2s, unless --requests is set", c.Duration))
 	}
 	switch c.Driver {
 	case DriverBuiltin:
@@ -324,7 +319,7 @@ func (c *Config) validateRounds() error {
 			errs = append(errs, fmt.Errorf("--skew %v: redis-benchmark draws keys uniformly; use --driver %s", c.Skew, DriverBuiltin))
 		}
 	default:
-		errs = append(errs, fmt.Errorf("--driver %q: give %s or %s", c.Driver, DriverBuiltin, DriverRedisBenchmark))
+		errs = append(errs, fmt.Errorf("--driver %q: expected %s or %s", c.Driver, DriverBuiltin, DriverRedisBenchmark))
 	}
 	return errors.Join(errs...)
 }
@@ -332,22 +327,22 @@ func (c *Config) validateRounds() error {
 func (c *Config) validateMemory() error {
 	var errs []error
 	if c.FillKeys < 1 || c.FillKeys > maxKeys {
-		errs = append(errs, fmt.Errorf("--fill-keys %d: give a number from 1 to %d", c.FillKeys, maxKeys))
+		errs = append(errs, fmt.Errorf("--fill-keys %d: must be between 1 and %d", c.FillKeys, maxKeys))
 	}
 	if c.FillValueSize < 0 || c.FillValueSize > maxValueSize {
-		errs = append(errs, fmt.Errorf("--fill-value-size %d: give a number from 0 to %d", c.FillValueSize, maxValueSize))
+		errs = append(errs, fmt.Errorf("--fill-value-size %d: must be between 0 and %d", c.FillValueSize, maxValueSize))
 	}
 	if c.IdleClients < 1 || c.IdleClients > maxClients {
-		errs = append(errs, fmt.Errorf("--idle-clients %d: give a number from 1 to %d", c.IdleClients, maxClients))
+		errs = append(errs, fmt.Errorf("--idle-clients %d: must be between 1 and %d", c.IdleClients, maxClients))
 	}
 	if c.IdleDuration <= 0 || c.Settle < 0 {
-		errs = append(errs, fmt.Errorf("--idle-duration %v, --settle %v: give times such as 5s", c.IdleDuration, c.Settle))
+		errs = append(errs, fmt.Errorf("--idle-duration %v, --settle %v: expected positive durations such as 5s", c.IdleDuration, c.Settle))
 	}
 	return errors.Join(errs...)
 }
 
-// plan returns the timed workloads in the order given, each once, and which
-// memory workloads are wanted.
+// plan returns the timed workloads in the given order without duplicates, and reports which memory workloads were
+// requested.
 func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, idle bool, err error) {
 	var names []string
 	for _, name := range c.Workloads {
@@ -384,7 +379,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 	return timed, fill, idle, nil
 }
 
-// shape is the Config's part that says what is sent.
+// shape returns the part of the configuration that determines the keys and values.
 func (c *Config) shape() workload.Shape {
 	return workload.Shape{Keys: uint64(c.Keys), Collections: uint64(c.Collections), ValueSize: c.ValueSize, Seed: c.Seed}
 }

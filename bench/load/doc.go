@@ -1,17 +1,15 @@
-// Package load is `troupe bench`: it puts load on any RESP server from outside
-// and says what that costs the server.
+// Package load implements `troupe bench`. It generates load against any RESP server and measures the server's
+// throughput, latency, CPU time and memory.
 //
-// A run goes through workloads and pipelines. With peers, each round of the
-// target is followed at once by the same round on a real redis-server, a Redis
-// Cluster, or both, on this machine (A B C A B C …), so that whatever else the
-// machine does touches all; the figures are medians over the rounds, and their
-// ratios are the result. The CPU time per command is the servers' own, taken from
-// the kernel's books and summed over all processes of a cluster.
+// A run iterates over workloads and pipeline depths. With peers, each round on the target is immediately followed by
+// the same round on a redis-server, a Redis Cluster, or both, on this machine (A B C A B C …), so that background noise
+// affects all of them equally. The report shows the medians across rounds and their ratios. CPU time per command is
+// that of the server, as accounted by the kernel and summed across all processes of a cluster.
 //
-// A watch is the other kind of run: one steady load, told second by second, for
-// looking at a cluster while something happens to it.
+// A watch is the other kind of run: a single steady load that is reported every second, for observing a cluster during
+// an event such as a failover.
 //
-// The parts: workload (what is sent), drive (how), reply (what comes back),
-// target (the servers and their processes), report (what is shown). This package
-// checks the configuration and conducts. It knows nothing of how Troupe is made.
+// The subpackages are workload (what is sent), drive (how it is sent), reply (counting replies), target (the servers
+// and their processes) and report (output). This package validates the configuration and orchestrates the run. It does
+// not depend on Troupe's internals.
 package load

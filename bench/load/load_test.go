@@ -22,8 +22,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// requireTools skips where the real programs are missing, unless the
-// environment says that they must be there.
+// requireTools skips the test if a program is missing, or fails it if TROUPE_REQUIRE_REDIS is set.
 func requireTools(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -31,13 +30,13 @@ func requireTools(t *testing.T, names ...string) {
 			continue
 		}
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatalf("TROUPE_REQUIRE_REDIS=1 and there is no %s", name)
+			t.Fatalf("TROUPE_REQUIRE_REDIS=1, but %s is not installed", name)
 		}
-		t.Skipf("there is no %s to test with", name)
+		t.Skipf("%s is not installed", name)
 	}
 }
 
-// liveTarget is a redis-server in the role of the server under test.
+// liveTarget starts a redis-server to act as the target.
 func liveTarget(t *testing.T) *target.Server {
 	t.Helper()
 	requireTools(t, "redis-server")
@@ -53,7 +52,7 @@ func liveTarget(t *testing.T) *target.Server {
 	return p.Servers[0]
 }
 
-// tiny is a configuration that is over in a moment.
+// tiny returns a configuration for a very short run.
 func tiny(addr string) Config {
 	c := DefaultConfig()
 	c.Addrs = []string{addr}
@@ -122,7 +121,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 			t.Errorf("%s: ratios %+v", row.Workload, ratios)
 		}
 		if !strings.Contains(stdout, "\n"+row.Workload) {
-			t.Errorf("no %s in the table\n%s", row.Workload, stdout)
+			t.Errorf("%s is missing from the table\n%s", row.Workload, stdout)
 		}
 	}
 	if len(r.Memory) != 2 || r.Memory[0].Kind != MemoryIdle || r.Memory[1].Count != 200 || r.Memory[1].Peers[0].AfterBytes <= 0 {
@@ -132,7 +131,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 		t.Fatalf("%+v %+v", r.Target, r.Peers)
 	}
 	if want := fmt.Sprintf("%d of %[1]d: EVAL P=16", len(r.Rows)); !strings.Contains(stderr, want) {
-		t.Errorf("progress does not say %q:\n%s", want, stderr)
+		t.Errorf("progress output does not contain %q:\n%s", want, stderr)
 	}
 	if conn, err := net.Dial("tcp", r.Peers[0].Addr); err == nil {
 		conn.Close()
@@ -170,14 +169,13 @@ func TestRedisBenchmarkDriver(t *testing.T) {
 			t.Errorf("%s by %s: %d requests, want 5001 rounded up to pipelines", row.Workload, row.Driver, row.Target.Rounds[0].Requests)
 		}
 	}
-	if !strings.Contains(stdout, "note: EXEC was driven by the built-in driver") {
+	if !strings.Contains(stdout, "note: EXEC used the built-in driver") {
 		t.Errorf("no note about EXEC:\n%s", stdout)
 	}
 }
 
-// TestRedisBenchmarkDrawsEachKey settles that every placeholder of a command
-// gets a number of its own: with one number a command, a thousand scripts on
-// two keys each could not touch more than a thousand keys.
+// redis-benchmark draws a separate number for each placeholder in a command. Otherwise a thousand scripts on two keys
+// each could not touch more than a thousand keys.
 func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
 	requireTools(t, "redis-benchmark")
 	server := liveTarget(t)
@@ -230,7 +228,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestARunLeavesNoKeys, whoever sent them; others' keys stay.
+// A run deletes its keys with either driver.
 func TestRunDeletesItsKeys(t *testing.T) {
 	requireTools(t, "redis-benchmark")
 	server := liveTarget(t)
@@ -238,15 +236,15 @@ func TestRunDeletesItsKeys(t *testing.T) {
 		c := tiny(server.Addr)
 		c.Workloads, c.Driver = []string{"all", "fill"}, driver
 		c.Commands = []string{"LPUSH queue x", "SET mine:__rand_int__ 1"}
-		c.Requests = 3000 // redis-benchmark counts in milliseconds
+		c.Requests = 3000 // redis-benchmark has a resolution of one millisecond
 		mustRun(t, c)
 		if n, err := server.Keys(); err != nil || n != 0 {
-			t.Errorf("%s: %d keys are left, %v", driver, n, err)
+			t.Errorf("%s: %d keys remain, %v", driver, n, err)
 		}
 	}
 }
 
-// standIn is an empty server that answers its load as the test says.
+// fakeServer starts an empty server that replies to benchmark commands with the given function.
 func fakeServer(t *testing.T, load func(args []string) string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
@@ -257,7 +255,7 @@ func fakeServer(t *testing.T, load func(args []string) string) *resptest.Server 
 		case "DBSIZE":
 			return ":0\r\n"
 		case "COMMAND":
-			return "*0\r\n" // so there is nothing to delete in the end
+			return "*0\r\n" // no keys, so the cleanup deletes nothing
 		case "CLUSTER":
 			return "-ERR This instance has cluster support disabled\r\n"
 		}
@@ -271,10 +269,10 @@ func TestBadRepliesFailTheRun(t *testing.T) {
 		answer   func([]string) string
 		want     string
 	}{
-		"error":     {"INCR", func([]string) string { return "-OOM none\r\n" }, "OOM none"},
-		"lost keys": {"GET", func(w []string) string { return map[string]string{"SET": "+OK\r\n", "GET": "$-1\r\n"}[w[0]] }, "found nothing"},
-		"hang up":   {"SET", func([]string) string { return resptest.HangUp }, "SET P=1 round 1/2 target"},
-		"fill":      {"fill", func([]string) string { return "+OK\r\n" }, "200 keys were written, but the server holds 0 more"},
+		"error":      {"INCR", func([]string) string { return "-OOM none\r\n" }, "OOM none"},
+		"lost keys":  {"GET", func(w []string) string { return map[string]string{"SET": "+OK\r\n", "GET": "$-1\r\n"}[w[0]] }, "reads missed"},
+		"disconnect": {"SET", func([]string) string { return resptest.HangUp }, "SET P=1 round 1/2 target"},
+		"fill":       {"fill", func([]string) string { return "+OK\r\n" }, "wrote 200 keys, but the key count grew by 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := tiny(fakeServer(t, c.answer).Addr)
@@ -286,7 +284,7 @@ func TestBadRepliesFailTheRun(t *testing.T) {
 				t.Fatalf("%v", err)
 			}
 			if left, _ := os.ReadDir(filepath.Dir(cfg.Out)); stdout.Len() > 0 || len(left) > 0 {
-				t.Fatalf("a failed run left %v and said %q", left, stdout.String())
+				t.Fatalf("a failed run left files %v and printed %q", left, stdout.String())
 			}
 		})
 	}
@@ -328,7 +326,7 @@ func TestPasswordIsNotReported(t *testing.T) {
 		t.Fatal("the password is in the output")
 	}
 	if len(server.Commands("AUTH")) == 0 {
-		t.Fatal("nobody logged in")
+		t.Fatal("no AUTH was sent")
 	}
 }
 
@@ -338,11 +336,11 @@ func TestRunErrorsSayWhatToDo(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		"nobody there":       {func(c *Config) { c.Addrs = []string{"127.0.0.1:1"} }, "nothing answers at 127.0.0.1:1: start a server"},
-		"no redis-server":    {func(c *Config) { c.Peers, c.PeerServer = []string{PeerRedis}, "no-such-server" }, "install redis-server (apt-get install redis-server) or leave out --peer"},
-		"no redis-benchmark": {func(c *Config) { c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark" }, "use --driver builtin"},
-		"out of nowhere":     {func(c *Config) { c.Out = "/no/such/dir/r.json" }, "--out /no/such/dir/r.json cannot be written"},
-		"bad value":          {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},
+		"no server":                {func(c *Config) { c.Addrs = []string{"127.0.0.1:1"} }, "cannot connect to 127.0.0.1:1; start a server"},
+		"no redis-server":          {func(c *Config) { c.Peers, c.PeerServer = []string{PeerRedis}, "no-such-server" }, "install redis-server (apt-get install redis-server) or omit --peer"},
+		"no redis-benchmark":       {func(c *Config) { c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark" }, "use --driver builtin"},
+		"missing output directory": {func(c *Config) { c.Out = "/no/such/dir/r.json" }, "--out /no/such/dir/r.json cannot be written"},
+		"bad value":                {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},
 	} {
 		cfg := tiny(server.Addr)
 		cfg.Workloads = []string{"SET"}
@@ -363,32 +361,32 @@ func TestDefaultsAreValid(t *testing.T) {
 
 func TestValidateNamesTheFlag(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"host:port":             func(c *Config) { c.Addrs = []string{"localhost"} },
-		"--target-pid":          func(c *Config) { c.TargetPID = -1 },
-		"--user without --pass": func(c *Config) { c.Username = "a" },
-		".svg or .html":         func(c *Config) { c.Chart = "x.png" },
-		"--keys 0":              func(c *Config) { c.Keys = 0 },
-		"--collections":         func(c *Config) { c.Collections = maxKeys + 1 },
-		"--value-size -1":       func(c *Config) { c.ValueSize = -1 },
-		"--clients":             func(c *Config) { c.Clients = 0 },
-		"--threads":             func(c *Config) { c.Threads = 0 },
-		"--skew -0.5":           func(c *Config) { c.Skew = -0.5 },
-		"--skew NaN":            func(c *Config) { c.Skew = math.NaN() },
-		"at least one number":   func(c *Config) { c.Pipelines = nil },
-		"--pipelines 0":         func(c *Config) { c.Pipelines = []int{1, 0} },
-		"bytes at once":         func(c *Config) { c.ValueSize = 1 << 20 },
-		"at least one name":     func(c *Config) { c.Workloads = nil },
-		`--workloads "FROB"`:    func(c *Config) { c.Workloads = []string{"FROB"} },
-		"--rounds":              func(c *Config) { c.Rounds = 0 },
-		"--warmup":              func(c *Config) { c.Warmup = -1 },
-		"--requests":            func(c *Config) { c.Requests = -1 },
-		"--duration":            func(c *Config) { c.Duration = 0 },
-		`--driver "memtier"`:    func(c *Config) { c.Driver = "memtier" },
-		"draws keys uniformly":  func(c *Config) { c.Driver, c.Skew = DriverRedisBenchmark, 1 },
-		"--fill-keys":           func(c *Config) { c.FillKeys = 0 },
-		"--fill-value-size":     func(c *Config) { c.FillValueSize = -1 },
-		"--idle-clients":        func(c *Config) { c.IdleClients = maxClients + 1 },
-		"--idle-duration":       func(c *Config) { c.IdleDuration = 0 },
+		"host:port":              func(c *Config) { c.Addrs = []string{"localhost"} },
+		"--target-pid":           func(c *Config) { c.TargetPID = -1 },
+		"--user requires --pass": func(c *Config) { c.Username = "a" },
+		".svg or .html":          func(c *Config) { c.Chart = "x.png" },
+		"--keys 0":               func(c *Config) { c.Keys = 0 },
+		"--collections":          func(c *Config) { c.Collections = maxKeys + 1 },
+		"--value-size -1":        func(c *Config) { c.ValueSize = -1 },
+		"--clients":              func(c *Config) { c.Clients = 0 },
+		"--threads":              func(c *Config) { c.Threads = 0 },
+		"--skew -0.5":            func(c *Config) { c.Skew = -0.5 },
+		"--skew NaN":             func(c *Config) { c.Skew = math.NaN() },
+		"at least one number":    func(c *Config) { c.Pipelines = nil },
+		"--pipelines 0":          func(c *Config) { c.Pipelines = []int{1, 0} },
+		"bytes at once":          func(c *Config) { c.ValueSize = 1 << 20 },
+		"at least one name":      func(c *Config) { c.Workloads = nil },
+		`--workloads "FROB"`:     func(c *Config) { c.Workloads = []string{"FROB"} },
+		"--rounds":               func(c *Config) { c.Rounds = 0 },
+		"--warmup":               func(c *Config) { c.Warmup = -1 },
+		"--requests":             func(c *Config) { c.Requests = -1 },
+		"--duration":             func(c *Config) { c.Duration = 0 },
+		`--driver "memtier"`:     func(c *Config) { c.Driver = "memtier" },
+		"draws keys uniformly":   func(c *Config) { c.Driver, c.Skew = DriverRedisBenchmark, 1 },
+		"--fill-keys":            func(c *Config) { c.FillKeys = 0 },
+		"--fill-value-size":      func(c *Config) { c.FillValueSize = -1 },
+		"--idle-clients":         func(c *Config) { c.IdleClients = maxClients + 1 },
+		"--idle-duration":        func(c *Config) { c.IdleDuration = 0 },
 	} {
 		c := DefaultConfig()
 		change(&c)
@@ -432,6 +430,6 @@ func TestCustomCommandsAreMeasured(t *testing.T) {
 	}
 	c.Commands = []string{`GET "`}
 	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "--command") {
-		t.Errorf("a command without its last quote: %v", err)
+		t.Errorf("command with an unbalanced quote: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// fill writes FillKeys keys to each side and takes its memory.
+// fill writes FillKeys keys to each side and measures its memory.
 func (r *run) fill(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -67,8 +67,8 @@ func (r *run) fill(ctx context.Context) error {
 	})
 }
 
-// wrote checks that so many keys have come. Each server counts either its own, as
-// in a Redis Cluster, or all there are, as a Troupe node does.
+// checkKeyCount verifies that the expected number of keys was added. Each server counts either its own keys, as in
+// Redis Cluster, or those of the whole cluster, as a Troupe node does.
 func checkKeyCount(before, after []int64, want int64) error {
 	sum, same := int64(0), true
 	for i := range after {
@@ -77,13 +77,13 @@ func checkKeyCount(before, after []int64, want int64) error {
 		same = same && n == want
 	}
 	if sum != want && !same {
-		return fmt.Errorf("%d keys were written, but the server holds %d more: does it evict (maxmemory)?", want, sum)
+		return fmt.Errorf("wrote %d keys, but the key count grew by %d; check whether the server evicts keys (maxmemory)", want, sum)
 	}
 	return nil
 }
 
-// idle opens IdleClients connections to each side, lets each say one PING, and
-// watches what they cost while nothing happens.
+// idle opens IdleClients connections to each side, sends one PING on each, and measures the memory and CPU that they
+// use while idle.
 func (r *run) idle(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (r *run) idle(ctx context.Context) error {
 	})
 }
 
-// each takes a footprint of every side and adds the comparison to the report.
+// measureMemory measures the footprint of every side and adds the comparison to the report.
 func (r *run) measureMemory(kind string, count int, measure func(*side, string) (report.Footprint, error)) error {
 	footprints := make([]report.Footprint, len(r.sides))
 	for i, s := range r.sides {
@@ -172,26 +172,26 @@ func (r *run) wait(ctx context.Context, label string, d time.Duration) error {
 	})
 }
 
-// connect opens n connections that have each been served once.
+// connect opens n connections and sends one PING on each.
 func connect(ctx context.Context, to []target.Endpoint, n int) ([]net.Conn, error) {
 	conns := make([]net.Conn, 0, n)
 	for len(conns) < n {
 		c, err := to[len(conns)%len(to)].Dial(ctx)
 		if errors.Is(err, syscall.EMFILE) {
-			return conns, fmt.Errorf("connection %d of %d: this process may not open more files: raise ulimit -n, or lower --idle-clients (%w)", len(conns)+1, n, err)
+			return conns, fmt.Errorf("connection %d of %d: too many open files; raise ulimit -n or lower --idle-clients (%w)", len(conns)+1, n, err)
 		}
 		if err != nil {
 			return conns, fmt.Errorf("connection %d of %d: %w", len(conns)+1, n, err)
 		}
 		conns = append(conns, c)
 		if err := ping(c); err != nil {
-			return conns, fmt.Errorf("connection %d of %d was not served: raise the server's maxclients and ulimit -n, or lower --idle-clients (%w)", len(conns), n, err)
+			return conns, fmt.Errorf("connection %d of %d was not served; raise the server's maxclients and ulimit -n, or lower --idle-clients (%w)", len(conns), n, err)
 		}
 	}
 	return conns, nil
 }
 
-// pingTimeout is ample for one PING of a server without load.
+// pingTimeout is ample for one PING to an idle server.
 const pingTimeout = 10 * time.Second
 
 func ping(c net.Conn) error {
@@ -206,7 +206,7 @@ func ping(c net.Conn) error {
 		return err
 	}
 	if reply != "+PONG\r\n" {
-		return fmt.Errorf("PING was answered %q", reply)
+		return fmt.Errorf("unexpected reply to PING: %q", reply)
 	}
 	return nil
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/troupedb/troupe/bench/load/report"
 )
 
-// output is a file that is written only once the run has succeeded. It is opened
-// before the run, so that a wrong path costs no minutes, under a name beside the
-// final one, so that an older report survives a failed run.
+// output is a file that is written only if the run succeeds. It is created before the run, so that a bad path fails
+// immediately. It has a temporary name until then, so that an existing report survives a failed run.
 type output struct {
 	path  string
 	file  *os.File
@@ -27,7 +26,7 @@ func openOutputs(c Config) (outputs, error) {
 	add := func(flag, path string, write func(*report.Report, io.Writer) error) error {
 		f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 		if err != nil {
-			return fmt.Errorf("--%s %s cannot be written: name a file in a directory that exists and is yours (%w)", flag, path, err)
+			return fmt.Errorf("--%s %s cannot be written; choose a file in an existing, writable directory (%w)", flag, path, err)
 		}
 		all = append(all, output{path: path, file: f, write: write})
 		return nil
@@ -57,13 +56,13 @@ func chartWriter(path string) (func(*report.Report, io.Writer) error, error) {
 	case ".html", ".htm":
 		return (*report.Report).WriteHTML, nil
 	}
-	return nil, fmt.Errorf("--chart %s: the name must end in .svg or .html", path)
+	return nil, fmt.Errorf("--chart %s: the file name must end in .svg or .html", path)
 }
 
-// outputMode lets others read a report, as a shell's redirection would.
+// outputMode makes a report world-readable, as a shell redirection would.
 const outputMode = 0o644
 
-// write writes every file and gives it its name.
+// write writes every file and renames it to its final path.
 func (all outputs) write(r *report.Report) error {
 	for _, o := range all {
 		err := errors.Join(o.write(r, o.file), o.file.Chmod(outputMode), o.file.Close())
@@ -77,7 +76,7 @@ func (all outputs) write(r *report.Report) error {
 	return nil
 }
 
-// discard removes what has not got its name. After write it finds nothing.
+// discard removes the temporary files. It has no effect after a successful write.
 func (all outputs) discard() {
 	for _, o := range all {
 		o.file.Close()

@@ -9,27 +9,26 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// refreshEvery is often enough to look alive and costs nothing.
+// refreshInterval is how often the progress line is redrawn.
 const refreshInterval = 250 * time.Millisecond
 
-// progress tells a waiting person what is going on and how long it will take: on a
-// terminal one line that is written over, elsewhere a line whenever something is finished.
+// progress shows the current activity and the estimated time remaining. On a terminal it overwrites a single line;
+// otherwise it prints a line for each finished step.
 type progress struct {
 	w        io.Writer
 	terminal bool
-	requests atomic.Int64 // replied so far, by all rounds
+	requests atomic.Int64 // completed so far, across all rounds
 
-	total, done int           // measurements
-	elapsed     time.Duration // by those that are done
-	estimate    time.Duration // what one is expected to take, 0: that is not known yet
+	total, done int           // number of measurements
+	elapsed     time.Duration // total time of the finished measurements
+	estimate    time.Duration // expected time per measurement; 0 if not yet known
 }
 
 func newProgress(w io.Writer) *progress {
 	return &progress{w: w, terminal: terminal.IsTerminal(w)}
 }
 
-// plan says how many measurements there will be, and how long one takes, 0 if only the
-// first will tell.
+// plan sets the number of measurements and the estimated time of each, which is 0 if unknown.
 func (p *progress) plan(total int, estimate time.Duration) {
 	p.total, p.estimate = total, estimate
 	if total > 0 {
@@ -37,14 +36,14 @@ func (p *progress) plan(total int, estimate time.Duration) {
 	}
 }
 
-// step notes that a measurement is done, which took so long.
+// step records a finished measurement and its duration.
 func (p *progress) step(took time.Duration) {
 	p.done++
 	p.elapsed += took
 	p.estimate = p.elapsed / time.Duration(p.done)
 }
 
-// left is how long the rest will take, as words after a comma.
+// remaining returns the estimated time remaining, formatted as a suffix that starts with a comma.
 func (p *progress) remaining() string {
 	left := p.estimate * time.Duration(p.total-p.done)
 	switch {
@@ -56,7 +55,7 @@ func (p *progress) remaining() string {
 	return fmt.Sprintf(", %d min left", int(left.Minutes()+0.5))
 }
 
-// where is the head of a line: the number of a measurement, and how long the rest takes.
+// prefix returns the start of a progress line: the number of the measurement and the time remaining.
 func (p *progress) prefix(n int) string {
 	if p.total == 0 || n > p.total {
 		return ""
@@ -64,17 +63,17 @@ func (p *progress) prefix(n int) string {
 	return fmt.Sprintf("%d of %d%s: ", n, p.total, p.remaining())
 }
 
-// lineStart goes to the beginning of the terminal's line and wipes it.
+// lineStart moves the cursor to the start of the line and erases the line.
 const lineStart = "\r\x1b[K"
 
-// show writes over the terminal's line, with what surely stands in it: a longer text could
-// not be written over.
+// show overwrites the terminal's current line. It truncates the text to the terminal width, because a wrapped line
+// cannot be overwritten.
 func (p *progress) show(format string, args ...any) {
 	line := []rune(fmt.Sprintf(format, args...))
 	fmt.Fprint(p.w, lineStart, string(line[:min(len(line), terminal.Width(p.w)-1)]))
 }
 
-// during shows what goes on while work runs, with the rate of replies.
+// during runs work and meanwhile shows the label and the request rate.
 func (p *progress) during(label string, work func() error) error {
 	if !p.terminal {
 		return work()
@@ -109,8 +108,7 @@ func (p *progress) refresh(label string, ended <-chan struct{}) {
 	}
 }
 
-// finished notes something that is done. A terminal keeps it only until the
-// next line is shown.
+// finished reports a finished step. On a terminal, the next progress line overwrites it.
 func (p *progress) finished(format string, args ...any) {
 	if p.terminal {
 		p.show(format, args...)
@@ -119,7 +117,7 @@ func (p *progress) finished(format string, args ...any) {
 	fmt.Fprintf(p.w, format+"\n", args...)
 }
 
-// clear leaves the terminal's line empty for what follows.
+// clear erases the progress line.
 func (p *progress) clear() {
 	if p.terminal {
 		io.WriteString(p.w, lineStart)

@@ -13,17 +13,16 @@ import (
 )
 
 const (
-	// calibration is how long the rounds last that find out how many requests
-	// redis-benchmark is to send, and calibrationRequests how many they begin with.
+	// calibrationTime is the minimum length of the round that determines how many requests redis-benchmark must send.
+	// The first calibration round sends calibrationRequests pipelines.
 	calibrationTime     = 500 * time.Millisecond
 	calibrationRequests = 1000
 	calibrationGrowth   = 8
-	// busyCore is the share of a core above which a driver's thread is probably
-	// what limits the rate.
+	// busyCoreThreshold is the CPU utilization above which a driver thread is probably the bottleneck.
 	busyCoreThreshold = 0.95
 )
 
-// workload runs one workload at every pipeline.
+// workload runs one workload at every pipeline depth.
 func (r *run) workload(ctx context.Context, w workload.Workload) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -41,7 +40,7 @@ func (r *run) workload(ctx context.Context, w workload.Workload) error {
 	return nil
 }
 
-// prefill writes what a workload reads.
+// prefill writes the data that a workload reads.
 func (r *run) prefill(ctx context.Context, s *side, w workload.Workload) error {
 	job, err := r.newJob(ctx, s, w, 1)
 	if err != nil {
@@ -62,7 +61,7 @@ func (r *run) prefill(ctx context.Context, s *side, w workload.Workload) error {
 	return nil
 }
 
-// job is what is sent to a side. Slot-aware clients ask for the owners anew.
+// newJob returns the job for one side. For slot-aware clients it fetches the current slot map.
 func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline int) (drive.Job, error) {
 	job := drive.Job{
 		Endpoints: s.Endpoints,
@@ -76,12 +75,12 @@ func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline
 	}
 	if w.Slow && job.Clients > 1 {
 		job.Clients = 1
-		r.note("%s was sent by one client: with more, a reply would take many seconds", w.Name)
+		r.note("%s used a single client, because replies would take many seconds with more", w.Name)
 	}
 	if s.hashTags {
 		job.Workload = w.WithTags(job.Shape)
 		if job.Workload.Tagged && !r.cfg.HashTags {
-			r.note("%s: all keys of a request have one hash tag at the %s, a Redis Cluster, which refuses others; at the target they lie anywhere", w.Name, s.Name)
+			r.note("%s: the keys of each request share a hash tag on the %s, because Redis Cluster requires it; keys on the target are untagged", w.Name, s.Name)
 		}
 	}
 	if s == r.sides[0] {
@@ -94,8 +93,8 @@ func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline
 	return job, err
 }
 
-// driver picks the driver of some jobs: the one that was asked for, if it can do
-// all of them, since figures of two drivers do not compare.
+// chooseDriver returns the requested driver if it supports all the jobs, and the built-in driver otherwise. All sides
+// must use the same driver, because results from different drivers are not comparable.
 func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
 	external := drive.RedisBenchmark{Path: r.cfg.RedisBenchmark}
 	if r.cfg.Driver != DriverRedisBenchmark {
@@ -103,7 +102,7 @@ func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
 	}
 	for _, job := range jobs {
 		if !external.Supports(job) {
-			r.note("%s was driven by the built-in driver: redis-benchmark cannot send it", job.Workload.Name)
+			r.note("%s used the built-in driver, because redis-benchmark cannot send it", job.Workload.Name)
 			return drive.Builtin{}
 		}
 	}
@@ -113,7 +112,7 @@ func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
 	return external
 }
 
-// open opens a session on every side. The sessions must be closed.
+// openSessions opens a session on every side. The caller must close the sessions.
 func (r *run) openSessions(ctx context.Context, w workload.Workload, pipeline int) (drive.Driver, []drive.Session, error) {
 	var jobs []drive.Job
 	for _, s := range r.sides {
@@ -142,7 +141,7 @@ func closeAll(sessions []drive.Session) {
 	}
 }
 
-// row measures one workload at one pipeline, the sides taking turns.
+// measureRow measures one workload at one pipeline depth, alternating between the sides.
 func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int) error {
 	begin := time.Now()
 	driver, sessions, err := r.openSessions(ctx, w, pipeline)
@@ -182,7 +181,7 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 	return nil
 }
 
-// measured tells of a row that is done.
+// printRow reports a finished row as progress.
 func (r *run) printRow(row report.Row) {
 	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.prefix(r.progress.done), row.Workload, row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
 	for _, p := range row.Peers {
@@ -191,7 +190,7 @@ func (r *run) printRow(row report.Row) {
 	r.progress.finished("%s", line)
 }
 
-// round measures one round of one side.
+// measureRound measures one round on one side.
 func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string) (report.Round, error) {
 	what := label + " " + s.Name
 	var out drive.Outcome
@@ -214,7 +213,7 @@ func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, 
 		return report.Round{}, fmt.Errorf("%s: %w", what, err)
 	}
 	if w.MustHit && out.Nulls > 0 {
-		return report.Round{}, fmt.Errorf("%s: %d reads found nothing although every key was written before: does the server evict (maxmemory)?", what, out.Nulls)
+		return report.Round{}, fmt.Errorf("%s: %d reads missed although every key had been written; check whether the server evicts keys (maxmemory)", what, out.Nulls)
 	}
 	memory, err := s.Memory()
 	if err != nil {
@@ -238,8 +237,8 @@ func newRound(out drive.Outcome, cpu, own time.Duration, memory target.Memory) r
 	}
 }
 
-// limit is what ends each round. redis-benchmark cannot be told a time, so the
-// number of requests that fill it is found by rounds of growing size on the target.
+// roundLimit returns the limit that ends each round. redis-benchmark does not accept a duration, so the equivalent
+// number of requests is estimated by running rounds of growing size on the target.
 func (r *run) roundLimit(ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int) (drive.Limit, error) {
 	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
 	if limit.Requests > 0 || driver.Name() != DriverRedisBenchmark {
@@ -253,7 +252,7 @@ func (r *run) roundLimit(ctx context.Context, driver drive.Driver, session drive
 				return err
 			}
 			if out.Elapsed <= 0 {
-				return errors.New("redis-benchmark reported a round of no time: give --requests")
+				return errors.New("redis-benchmark reported an elapsed time of zero; set --requests")
 			}
 			if out.Elapsed >= min(calibrationTime, r.cfg.Duration) {
 				limit.Requests = max(1, int64(float64(out.Requests)*r.cfg.Duration.Seconds()/out.Elapsed.Seconds()))
@@ -263,7 +262,7 @@ func (r *run) roundLimit(ctx context.Context, driver drive.Driver, session drive
 		}
 	})
 	if err != nil {
-		return limit, fmt.Errorf("%s: finding the number of requests: %w", name, err)
+		return limit, fmt.Errorf("%s: calibrating the number of requests: %w", name, err)
 	}
 	return limit, nil
 }
@@ -278,7 +277,7 @@ func (r *run) noteBusyDriver(row report.Row) {
 	}
 	for _, side := range sides {
 		if side.Median.DriverCores >= busyCoreThreshold*float64(r.cfg.Threads) {
-			r.note("%s P=%d: the load driver used %.2f cores with %d threads and may be the limit of ops/s; CPU per command is not touched by that",
+			r.note("%s P=%d: the load driver used %.2f cores with %d threads and may be limiting ops/s; CPU per command is not affected",
 				row.Workload, row.Pipeline, side.Median.DriverCores, r.cfg.Threads)
 			return
 		}

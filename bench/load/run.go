@@ -15,13 +15,13 @@ import (
 	"github.com/troupedb/troupe/bench/load/target"
 )
 
-// spareClients is what a peer admits beyond the connections of the load: the
-// control connections, the prefill's, and the checks beside redis-benchmark.
+// spareClients is the number of connections that a peer must accept in addition to the load: control connections,
+// prefill connections, and liveness checks during redis-benchmark.
 const spareClients = 100
 
-// Run measures as cfg says. The table goes to stdout, progress to stderr, the
-// JSON report and the chart to their files. A run that ctx ends early still
-// shows what it finished and returns ctx's error.
+// Run runs the benchmark that cfg describes. It writes the table to stdout, progress to stderr, and the JSON report and
+// the chart to their files. If ctx is cancelled, Run still reports the finished measurements and returns the context's
+// error.
 func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -45,7 +45,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		return runErr
 	}
 	if cleanupErr != nil {
-		r.note("%v: give --flush next time", cleanupErr)
+		r.note("%v; use --flush on the next run", cleanupErr)
 	}
 	r.report.Interrupted = ctx.Err() != nil
 	if err := r.report.WriteTable(stdout); err != nil {
@@ -57,18 +57,18 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	return runErr
 }
 
-// run is one run under way.
+// run holds the state of a benchmark run.
 type run struct {
 	cfg      Config
 	progress *progress
-	sides    []*side           // the target first
-	started  []*target.Started // those of them that this run started
-	sent     []sentCommand     // of the target
+	sides    []*side           // the target comes first
+	started  []*target.Started // the sides that this run started
+	sent     []sentCommand     // commands sent to the target
 	stdout   io.Writer
 	report   report.Report
 }
 
-// side is one store under load, and how its clients talk to it.
+// side is one store under load, together with the way its clients address it.
 type side struct {
 	*target.Group
 	slotAware bool
@@ -102,7 +102,7 @@ func (r *run) attach(ctx context.Context) error {
 	}
 	for _, s := range r.sides {
 		if len(s.Unreachable) > 0 {
-			r.note("the CPU and memory of %v, which the %s names as members but which do not answer here, are not counted", s.Unreachable, s.Name)
+			r.note("CPU and memory exclude %v, which the %s lists as members but which are unreachable from here", s.Unreachable, s.Name)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func (r *run) attachTarget(ctx context.Context) (*target.Group, error) {
 	return target.AttachGroup(ctx, "target", endpoints, c.TargetPID)
 }
 
-// startPeer starts one of the peers. A sole one is called the peer.
+// startPeer starts one peer. If it is the only one, it is named "peer".
 func (r *run) startPeer(ctx context.Context, kind string) error {
 	if path, ok := strings.CutPrefix(kind, PeerTroupe); ok {
 		return r.startTroupe(ctx, path)
@@ -147,8 +147,8 @@ func (r *run) startPeer(ctx context.Context, kind string) error {
 	return nil
 }
 
-// startTroupe starts another binary of Troupe as a peer, with as many nodes as the target
-// is started with, and loads it as the target. It has the binary's name.
+// startTroupe starts another Troupe binary as a peer, with the same number of nodes and the same client options as the
+// target. The peer is named after the binary.
 func (r *run) startTroupe(ctx context.Context, path string) error {
 	launch := r.cfg.Launch
 	launch.Program = path
@@ -161,7 +161,8 @@ func (r *run) startTroupe(ctx context.Context, path string) error {
 	return nil
 }
 
-// readyForLoad refuses to mix the load's keys with somebody's data.
+// requireEmpty returns an error if the target holds keys and flush is not set, so that benchmark keys are never mixed
+// with real data.
 func requireEmpty(t *target.Group, flush bool) error {
 	if flush {
 		return nil
@@ -171,7 +172,7 @@ func requireEmpty(t *target.Group, flush bool) error {
 		return err
 	}
 	if n := slices.Max(keys); n > 0 {
-		return fmt.Errorf("the server at %s holds %d keys, and the load would write among them: name an empty server, or give --flush, which deletes everything there", t.Addr(), n)
+		return fmt.Errorf("the server at %s already holds %d keys; use an empty server, or pass --flush to delete all of its data", t.Addr(), n)
 	}
 	return nil
 }
@@ -182,7 +183,7 @@ func describe(s *side) report.Server {
 	}
 }
 
-// shown is the configuration for the report.
+// redacted returns the configuration without the password, for the report.
 func (c Config) redacted() Config {
 	if c.Password != "" {
 		c.Password = "(given)"
@@ -190,7 +191,7 @@ func (c Config) redacted() Config {
 	return c
 }
 
-// detach ends what attach began, also when that failed half-way.
+// detach undoes attach, even if attach failed partway.
 func (r *run) detach() error {
 	for _, s := range r.sides {
 		s.Close()
@@ -210,7 +211,7 @@ func (r *run) runAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if idle { // before anything has grown the servers' memory
+	if idle { // first, before other workloads grow the servers' memory
 		if err := r.idle(ctx); err != nil {
 			return err
 		}
@@ -234,7 +235,7 @@ func (r *run) runAll(ctx context.Context) error {
 	return nil
 }
 
-// note adds a remark to the report once.
+// note adds a note to the report, unless the report already has it.
 func (r *run) note(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if !slices.Contains(r.report.Notes, text) {
@@ -242,7 +243,7 @@ func (r *run) note(format string, args ...any) {
 	}
 }
 
-// flush empties all sides if the target may be emptied, else none.
+// flush empties all sides if Config.Flush is set.
 func (r *run) flush() error {
 	if !r.cfg.Flush {
 		return nil

@@ -9,8 +9,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal/terminaltest"
 )
 
-// TestProgressAtATerminal: as long as a run goes on, a person sees one line, which no
-// terminal breaks into two.
+// On a terminal, progress stays on a single line that never wraps.
 func TestProgressFitsOneTerminalLine(t *testing.T) {
 	const columns = 60
 	c := tiny(liveTarget(t).Addr)

@@ -11,11 +11,10 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// watched are the workloads of a steady load when all were asked for: a read that
-// notices lost keys, and a write.
+// defaultWatchWorkloads replace "all" in a steady load: a read, which detects lost keys, and a write.
 var defaultWatchWorkloads = []string{"GET", "SET"}
 
-// watch keeps a steady load up at the target and tells each second of it.
+// watch runs a steady load against the target and reports every second.
 func (r *run) watch(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -42,7 +41,7 @@ func (r *run) watch(ctx context.Context) error {
 	return err
 }
 
-// steady prepares the load: each workload's keys are written before it begins.
+// prepareSteady builds the steady load and prefills the keys of each workload.
 func (r *run) prepareSteady(ctx context.Context) (*drive.Steady, error) {
 	timed, err := r.cfg.watchWorkloads()
 	if err != nil {
@@ -68,7 +67,7 @@ func (r *run) prepareSteady(ctx context.Context) (*drive.Steady, error) {
 	return s, nil
 }
 
-// watched are the workloads of a steady load, which its clients take in turns.
+// watchWorkloads returns the workloads of a steady load. They are assigned to its clients round-robin.
 func (c Config) watchWorkloads() ([]workload.Workload, error) {
 	for _, name := range c.Workloads {
 		if name == "all" {

@@ -14,12 +14,13 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
-// tool returns a command of the command line that asks this node.
+// cliCommand returns a troupe CLI command directed at the node.
 func (n *node) cliCommand(args ...string) *exec.Cmd {
 	return exec.Command(n.cmd.Path, append(args, "--port", strconv.Itoa(n.port))...)
 }
 
-// TestBackup: backups under writes are of one moment. A redis-server reads them, and so does an empty cluster of another size.
+// TestBackup checks that backups taken under write load are point-in-time consistent, and that both redis-server and an
+// empty cluster of a different size can load them.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c, h, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
@@ -29,7 +30,7 @@ func TestBackup(t *testing.T) {
 	before, p := h.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
 	c.await("four backups", func() string {
 		if strings.Count(p.stdout.String(), "Saved 60 keys") < 4 {
-			return "so far: " + p.stdout.String() + p.stderr.String()
+			return "output so far: " + p.stdout.String() + p.stderr.String()
 		}
 		return ""
 	})
@@ -50,14 +51,14 @@ func TestBackup(t *testing.T) {
 	if err := os.Truncate(older, all[0].Bytes-1); err != nil {
 		t.Fatal(err)
 	}
-	restore(c.nodes[0], dir, "the cluster has keys")
-	restore(empty, t.TempDir(), "is nothing that")
-	restore(empty, older, "is damaged")
+	restore(c.nodes[0], dir, "the cluster is not empty")
+	restore(empty, t.TempDir(), "is not a backup")
+	restore(empty, older, "is corrupt")
 	restore(empty, dir, "Imported 60 keys")
 	at := h.checkConsistent(empty.client(1))
 	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", all[1].File).Addr})
 	defer peer.Close()
 	if redisStep := h.checkConsistent(peer); at < before || redisStep != at {
-		t.Errorf("step %d was acknowledged before; the backup has %d, for a redis-server %d", before, at, redisStep)
+		t.Errorf("step %d was acknowledged before the backup, which restores to step %d in Troupe and step %d in redis-server", before, at, redisStep)
 	}
 }

@@ -14,9 +14,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestBlockingLikeRedis: which client is served what, by random scripts that one
-// client after the other plays. After each step the same clients must be
-// blocked, and those that no longer are must have heard the same.
+// TestBlockingMatchesRedis runs random scripts, one step at a time, on Troupe and on redis-server. After each step the
+// same clients must be blocked, and those that were unblocked must have received the same replies.
 func TestBlockingMatchesRedis(t *testing.T) {
 	first := testSeed(t)
 	oracle := target.StartRedis(t).Addr
@@ -35,11 +34,11 @@ func TestBlockingMatchesRedis(t *testing.T) {
 
 const blockingClients = 6
 
-// stage is a server on which a script is played.
+// scriptServer holds the connections to one server that runs a script.
 type scriptServer struct {
 	addr    string
 	control *client.Conn
-	monitor *client.Conn // looks at the others, also while control is in MULTI
+	monitor *client.Conn // inspects the other connections, even while control is in MULTI
 	clients [blockingClients]*client.Conn
 	ids     [blockingClients]string
 }
@@ -71,7 +70,7 @@ func (s *scriptServer) close() {
 
 var blockedLine = regexp.MustCompile(`name=c(\d) .* flags=[a-zA-Z]*b[a-zA-Z]* `)
 
-// blocked tells which clients the server lists as blocked.
+// blocked returns the clients that the server lists as blocked.
 func (s *scriptServer) blocked(t *testing.T) map[int]bool {
 	t.Helper()
 	set := map[int]bool{}
@@ -81,23 +80,22 @@ func (s *scriptServer) blocked(t *testing.T) map[int]bool {
 	return set
 }
 
-// step is one move of a script: a command of the control connection, or one of a
-// client that may block, or the end of a client.
+// A step is one action in a script: a command on the control connection, a client command that may block, or a client
+// disconnect.
 type step struct {
-	client      int // -1: control
+	client      int // -1 for the control connection
 	disconnects bool
 	command     []string
 }
 
 func (s step) String() string {
 	if s.disconnects {
-		return fmt.Sprintf("%d leaves", s.client)
+		return fmt.Sprintf("%d disconnects", s.client)
 	}
 	return fmt.Sprintf("%d: %s", s.client, strings.Join(s.command, " "))
 }
 
-// playBlocking plays a script on both servers and returns how many clients were
-// served.
+// compareBlockingScript runs one script on both servers and returns the number of clients served.
 func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (served int) {
 	t.Helper()
 	const steps = 50
@@ -111,13 +109,12 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 	fail := func(format string, args ...any) {
 		t.Errorf("-seed %d -scripts 1:\n%s\n%s", seed, strings.Join(log, "\n"), fmt.Sprintf(format, args...))
 	}
-	// Each command stands for itself, also those of one row: a client that is
-	// served by BLMOVE is served after the reply to the push, so that only
-	// what comes once it was served is in one order on both servers.
+	// Commands are compared one at a time, even within a sequence. A client blocked in BLMOVE is served after the reply
+	// to the push, so the order is the same on both servers only once that client has been served.
 	runOnBoth := func(s step) bool {
 		log = append(log, s.String())
 		if a, b := want.runStep(t, s), got.runStep(t, s); a != b {
-			fail("redis answers %s, troupe %s", a, b)
+			fail("redis replied %s, troupe replied %s", a, b)
 			return false
 		}
 		if s.client >= 0 && !s.disconnects {
@@ -126,7 +123,7 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 		now := want.blocked(t)
 		for end := time.Now().Add(waitTimeout); !maps.Equal(now, got.blocked(t)); {
 			if time.Now().After(end) {
-				fail("redis blocks %v, troupe %v", now, got.blocked(t))
+				fail("blocked clients are %v on redis and %v on troupe", now, got.blocked(t))
 				return false
 			}
 		}
@@ -135,8 +132,8 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 				continue
 			}
 			a, b := receive(t, want.clients[c]), receive(t, got.clients[c])
-			if log = append(log, fmt.Sprintf("   client %d hears %s", c, a)); a != b {
-				fail("from troupe %s", b)
+			if log = append(log, fmt.Sprintf("   client %d receives %s", c, a)); a != b {
+				fail("troupe replied %s", b)
 				return false
 			}
 			served++
@@ -154,7 +151,7 @@ func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (serv
 	return served
 }
 
-// play does a step; what the control connection hears is returned.
+// runStep runs one step. For a command on the control connection, it returns the reply.
 func (s *scriptServer) runStep(t *testing.T, st step) string {
 	t.Helper()
 	if st.disconnects {
@@ -186,7 +183,7 @@ func (s *scriptServer) clientList(t *testing.T) string {
 
 func (s *scriptServer) awaitDisconnect(t *testing.T, i int) {
 	t.Helper()
-	eventually(t, "the server sees that the client has left", func() bool {
+	eventually(t, "the server to notice the disconnect", func() bool {
 		return !strings.Contains(s.clientList(t), fmt.Sprintf("name=c%d ", i))
 	})
 }
@@ -194,14 +191,13 @@ func (s *scriptServer) awaitDisconnect(t *testing.T, i int) {
 func (s *scriptServer) awaitCommand(t *testing.T, i int, name string) {
 	t.Helper()
 	line := regexp.MustCompile(fmt.Sprintf(`name=c%d .* cmd=%s `, i, name))
-	eventually(t, "the server has read the command", func() bool { return line.MatchString(s.clientList(t)) })
+	eventually(t, "the server to read the command", func() bool { return line.MatchString(s.clientList(t)) })
 }
 
-// Commands that may block, and rows of others; A, B and C stand for any of four
-// keys, D for a fifth, where nobody waits. So nothing makes two keys ready at once
-// that one client waits at, or one key at once with another that moves elements to
-// it: redis-server serves one key to the end, then the next; here, where the keys
-// lie in different shards, either may be first.
+// blockingCommands may block, and controlCommands are sequences sent on the control connection. A, B and C stand for
+// any of four keys, and D for a fifth key on which no client blocks. No step makes two keys ready at once if one client
+// waits on both, or if one moves elements to the other. In those cases redis-server serves one key completely before
+// the next, whereas Troupe may serve keys on different shards in either order.
 var (
 	blockingCommands = []string{
 		"BLPOP A 0", "BLPOP A B 0", "BLPOP A B C 0", "BRPOP A B 0", "BLMOVE A D LEFT RIGHT 0", "BLMOVE A D RIGHT LEFT 0",

@@ -49,18 +49,18 @@ func awaitBlocked(t testing.TB, addr string, n int) {
 	})
 }
 
-// market is lists and sorted sets in different shards that consumers wait at. An
-// element of in is taken there, or moved to relay and taken there.
+// workQueues is a set of lists and sorted sets on different shards, on which consumers block. An element of an input
+// list is either popped there, or moved to relay and popped from it.
 type workQueues struct {
 	client         *redis.Client
 	inputs, sorted []string
 	relay          string
-	staging        string // whence producers move elements to in
+	staging        string // source of the elements that producers move to the inputs
 	served         chan string
 }
 
-// TestBlockingPopsServeOnce: each element, however it comes, is served to one
-// consumer, once.
+// TestBlockingPopsServeOnce checks that each element is delivered to exactly one consumer, regardless of how it is
+// added.
 func TestBlockingPopsServeOnce(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const consumers, producers, perProducer = 24, 6, 80
@@ -96,7 +96,7 @@ func TestBlockingPopsServeOnce(t *testing.T) {
 		m.unblockConsumers(t, ids, &waiting)
 		all := slices.Concat(m.inputs, m.sorted, []string{m.relay, m.staging})
 		if n, err := m.client.Exists(testContext(t), all...).Result(); n != 0 || err != nil || len(m.served) > 0 {
-			t.Errorf("%d keys and %d elements are left, %v", n, len(m.served), err)
+			t.Errorf("%d keys and %d elements remain: %v", n, len(m.served), err)
 		}
 	})
 }
@@ -111,14 +111,14 @@ func (m *workQueues) collect(t *testing.T, n int) {
 				t.Errorf("%s was served %d times", e, times[e])
 			}
 		case <-time.After(waitTimeout):
-			t.Fatalf("%d of %d elements were served", i, n)
+			t.Fatalf("only %d of %d elements were served", i, n)
 		}
 	}
 }
 
 const unblockedError = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-// consume serves itself until it is unblocked.
+// consume pops elements until the client is unblocked.
 func (m *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
 	for {
 		got, err := m.pop(testContext(t), c, i)
@@ -134,7 +134,7 @@ func (m *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
 	}
 }
 
-// take waits for an element; "" is one that was moved on to the relay.
+// pop blocks until it gets an element. It returns "" if it moved the element to the relay.
 func (m *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, error) {
 	a, b := m.inputs[i/6%4], m.inputs[(i/6+1)%4]
 	var got []string
@@ -161,7 +161,7 @@ func (m *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, err
 	return got[1], nil
 }
 
-// produce brings one element.
+// produce adds one element, using a random command.
 func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error {
 	key, sorted := m.inputs[r.IntN(4)], m.sorted[r.IntN(2)]
 	score := redis.Z{Score: r.Float64(), Member: e}
@@ -170,7 +170,7 @@ func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error 
 		return m.client.LPush(ctx, key, e).Err()
 	case 1:
 		return m.client.ZAdd(ctx, sorted, score).Err()
-	case 2: // gone again in half of the block, here again at its end
+	case 2: // the element is added, removed and added again in one transaction
 		_, err := m.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.RPush(ctx, key, e)
 			p.LRem(ctx, key, 0, e)
@@ -200,7 +200,7 @@ func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error 
 		if err := m.client.RPush(ctx, m.staging, e).Err(); err != nil {
 			return err
 		}
-		// Whoever moves brings some element; each is moved once.
+		// This may move another producer's element, but each element is moved exactly once.
 		return m.client.LMove(ctx, m.staging, key, "LEFT", "RIGHT").Err()
 	default:
 		return m.client.Eval(ctx, `redis.call('RPUSH', KEYS[1], ARGV[1])
@@ -208,7 +208,7 @@ func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error 
 	}
 }
 
-// sendHome unblocks the consumers, who all wait, as nothing is left.
+// unblockConsumers unblocks the consumers, which are all blocked because no elements remain.
 func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
 	t.Helper()
 	done := make(chan struct{})
@@ -216,7 +216,7 @@ func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.W
 		waiting.Wait()
 		close(done)
 	}()
-	eventually(t, "all consumers are gone", func() bool {
+	eventually(t, "all consumers to exit", func() bool {
 		for _, id := range ids {
 			m.client.ClientUnblockWithError(testContext(t), id)
 		}
@@ -229,8 +229,8 @@ func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.W
 	})
 }
 
-// TestBlockedAreServedInOrder: whoever waits longest at a key is served first, by
-// whatever command it waits and by whatever command the element comes.
+// TestBlockedClientsAreServedInOrder checks that the client that has waited longest on a key is served first,
+// regardless of which commands block and which add the element.
 func TestBlockedClientsAreServedInOrder(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 24
@@ -274,14 +274,14 @@ func TestBlockedClientsAreServedInOrder(t *testing.T) {
 					want = fmt.Sprintf("%q", fmt.Sprint(i))
 				}
 				if got := receive(t, c); got != want {
-					t.Fatalf("round %d: the client that came as number %d gets %s, not %s", round, i, got, want)
+					t.Fatalf("round %d: waiter %d got %s, want %s", round, i, got, want)
 				}
 			}
 		}
 	})
 }
 
-// One push of many elements serves as many clients, in the order of both.
+// TestOnePushServesMany checks that a push of several elements serves that many clients, in order.
 func TestOnePushServesMany(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 10
@@ -304,12 +304,12 @@ func TestOnePushServesMany(t *testing.T) {
 			}
 		}
 		if got := do(t, producer, "LRANGE", key, "0", "-1"); got != `*1 ["left"]` {
-			t.Errorf("what is left: %s", got)
+			t.Errorf("remaining elements: %s", got)
 		}
 	})
 }
 
-// A client that goes while it is blocked takes nothing with it.
+// TestKilledWhileBlockedLosesNothing checks that a client that disconnects while blocked does not consume an element.
 func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("kill", 3, 16)
@@ -329,7 +329,7 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 			switch round / 2 % 3 {
 			case 0:
 				_ = victim.Close()
-			case 1: // a reset instead of an end
+			case 1: // TCP reset instead of an orderly close
 				_ = victim.(*net.TCPConn).SetLinger(0)
 				_ = victim.Close()
 			case 2:
@@ -341,20 +341,21 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 			do(t, control, "RPUSH", keys[(round+1)%2], "kept")
 			do(t, control, "RPUSH", keys[round%2], "moved")
 			if got := receive(t, nextWaiter); got != `"moved"` {
-				t.Errorf("round %d: the next client gets %s", round, got)
+				t.Errorf("round %d: the next waiter got %s", round, got)
 			}
 			if got := do(t, control, "LPOP", keys[(round+1)%2]); got != `"kept"` {
-				t.Errorf("round %d: what nobody waits for is %s", round, got)
+				t.Errorf("round %d: LPOP of the key without waiters: %s", round, got)
 			}
 			if got := do(t, control, "DEL", keys[2]); got != ":1" {
-				t.Errorf("round %d: DEL of where it was moved: %s", round, got)
+				t.Errorf("round %d: DEL of the destination: %s", round, got)
 			}
 			_ = victim.Close()
 		}
 	})
 }
 
-// Timeouts answer what nothing looks like, and what comes later is kept.
+// TestBlockingTimeouts checks that a timeout returns a null reply, and that an element pushed afterwards stays in the
+// list.
 func TestBlockingTimeouts(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("late", 3, 16)
@@ -392,7 +393,7 @@ func TestClientUnblock(t *testing.T) {
 			id := strings.TrimPrefix(do(t, c, "CLIENT", "ID"), ":")
 			args := strings.Fields("CLIENT UNBLOCK " + id + " " + u.how)
 			if got := do(t, control, args...); got != ":0" {
-				t.Errorf("%v of a client that is not blocked: %s", args, got)
+				t.Errorf("%v for a client that is not blocked: %s", args, got)
 			}
 			send(t, c, "BLPOP", keys[0], keys[1], "0")
 			awaitBlocked(t, addr, 1)
@@ -400,7 +401,7 @@ func TestClientUnblock(t *testing.T) {
 				t.Errorf("%v: %s", args, got)
 			}
 			if got := receive(t, c); got != u.want {
-				t.Errorf("%v makes BLPOP answer %s, want %s", args, got, u.want)
+				t.Errorf("after %v, BLPOP replied %s, want %s", args, got, u.want)
 			}
 			awaitBlocked(t, addr, 0)
 			do(t, control, "RPUSH", keys[1], "kept")

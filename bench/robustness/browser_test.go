@@ -12,13 +12,14 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// tab is a page in a real browser.
+// A tab is a page open in a real browser.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 }
 
-// browse opens an address in Chromium, Debian's. Without it the test is skipped, or fails where clients are required.
+// openTab opens address in Debian's Chromium. If Chromium is missing, the test is skipped, or fails if
+// TROUPE_REQUIRE_CLIENTS=1.
 func openTab(t *testing.T, address string) *tab {
 	t.Helper()
 	bin, err := exec.LookPath("chromium")
@@ -30,7 +31,8 @@ func openTab(t *testing.T, address string) *tab {
 	}
 	alloc, cancelAlloc := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless, chromedp.NoSandbox, chromedp.NoFirstRun,
 		chromedp.StartTimeout(waitTimeout), chromedp.Flag("hide-scrollbars", true),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // there is no network beyond the nodes
+		// The page must not need any host other than the nodes.
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	t.Cleanup(cancelAlloc)
 	ctx, cancel := chromedp.NewContext(alloc)
 	t.Cleanup(cancel)
@@ -46,7 +48,7 @@ func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// eval returns the text that an expression has in the page.
+// eval evaluates a JavaScript expression in the page and returns it as a string.
 func (p *tab) eval(expression string) string {
 	p.t.Helper()
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](`String(`+expression+`)`))
@@ -56,7 +58,7 @@ func (p *tab) eval(expression string) string {
 	return text
 }
 
-// shows waits until what matches a selector has a text, and returns for how long.
+// awaitText waits until an element that matches selector contains text, and returns how long that took.
 func (p *tab) awaitText(selector, text string) time.Duration {
 	p.t.Helper()
 	start, got := time.Now(), ""
@@ -66,30 +68,30 @@ func (p *tab) awaitText(selector, text string) time.Duration {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.t.Fatalf("%s never showed %q, but %q; the page at %s", selector, text, got, p.eval(`location.hash + ": " + document.body.innerText`))
+	p.t.Fatalf("%s never showed %q; last text was %q; page at %s", selector, text, got, p.eval(`location.hash + ": " + document.body.innerText`))
 	return 0
 }
 
-// click clicks the first element that matches a selector and has a text.
+// click clicks the first element that matches selector and contains text.
 func (p *tab) click(selector, text string) {
 	p.t.Helper()
 	p.awaitText(selector, text)
 	p.eval(`[...document.querySelectorAll("` + selector + `")].find(e => e.innerText.includes("` + text + `")).click()`)
 }
 
-// say types a command into the page's command line.
+// typeCommand enters a command in the console's command line.
 func (p *tab) typeCommand(command string) {
 	p.t.Helper()
 	p.do(chromedp.Focus("#cmd"), chromedp.KeyEvent(command+"\r"))
 }
 
-// open goes to a screen.
+// open navigates to a screen.
 func (p *tab) open(screen string) {
 	p.t.Helper()
 	p.eval(`(location.hash = "` + screen + `")`)
 }
 
-// await returns the text that a promise comes to.
+// awaitPromise returns the string that a JavaScript promise resolves to.
 func (p *tab) awaitPromise(promise string) string {
 	p.t.Helper()
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](promise, chromedp.EvalAwaitPromise))
@@ -99,7 +101,7 @@ func (p *tab) awaitPromise(promise string) string {
 	return text
 }
 
-// drag drags the mouse over the heat map, from one time to another.
+// drag selects a time range by dragging the mouse across the heat map.
 func (p *tab) drag(from, to time.Time) {
 	p.t.Helper()
 	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ past }) => {

@@ -16,14 +16,13 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// requireClientsEnv set to 1 turns a missing client of another language into a failure.
+// requireClientsEnv names the variable that, when set to 1, makes a missing third-party client a test failure.
 const requireClientsEnv = "TROUPE_REQUIRE_CLIENTS"
 
-// npmPackages are what the scripts for node use.
+// npmPackages lists the packages that the Node.js scripts use.
 var npmPackages = []string{"ioredis@5.9.2", "socket.io@4.8.4", "@socket.io/redis-adapter@8.3.0", "redis@6.4.0", "bullmq@6.7.12"}
 
-// npmFolder is where the packages are installed, by the first test that needs them.
-// TestMain removes it.
+// npmDir is the directory in which the first test that needs the packages installs them. TestMain removes it.
 var npmDir struct {
 	once sync.Once
 	path string
@@ -43,11 +42,11 @@ func installPackages() {
 	}
 }
 
-// modules is what scripts for Python import besides the client redis-py.
+// pythonModules lists the module that each Python script imports in addition to redis-py.
 var pythonModules = map[string]string{"queues_rq.py": "rq"}
 
-// python returns a Python that has the client redis-py and what else the script needs: the
-// user's own, or Debian's.
+// findPython returns a Python interpreter, from PATH or from Debian, that has redis-py and the other modules that
+// script needs.
 func findPython(script string) (string, error) {
 	needs := "redis.cluster"
 	if more := pythonModules[script]; more != "" {
@@ -59,12 +58,12 @@ func findPython(script string) (string, error) {
 		if err == nil {
 			return bin, nil
 		}
-		all = errors.Join(all, fmt.Errorf("%s without %s: %w %s", bin, needs, err, out))
+		all = errors.Join(all, fmt.Errorf("%s cannot import %s: %w %s", bin, needs, err, out))
 	}
 	return "", all
 }
 
-// interpreter returns what runs a script of testdata, and where the script is to be for that.
+// interpreter returns the interpreter for a script in testdata, and the path from which to run the script.
 func interpreter(script string) (bin, path string, err error) {
 	path = filepath.Join("testdata", script)
 	if strings.HasSuffix(script, ".py") {
@@ -79,12 +78,12 @@ func interpreter(script string) (bin, path string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	path = filepath.Join(npmDir.path, script) // beside its packages
+	path = filepath.Join(npmDir.path, script) // next to the installed packages
 	return "node", path, os.WriteFile(path, text, 0o600)
 }
 
-// run runs a script of testdata, for node or Python, against the server at addr and to
-// its end. Without its client the test is skipped, or fails where clients are required.
+// runClientScript runs a Node.js or Python script from testdata against the server at addr, and checks that it
+// completes. If its client library is missing, the test is skipped, or fails if TROUPE_REQUIRE_CLIENTS=1.
 func runClientScript(t *testing.T, script, addr string, args ...string) {
 	t.Helper()
 	bin, path, err := interpreter(script)
@@ -102,29 +101,27 @@ func runClientScript(t *testing.T, script, addr string, args ...string) {
 	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.HasSuffix(string(out), "done\n") {
-		t.Errorf("%s did not come to its end: %v\n%s", script, err, out)
+		t.Errorf("%s did not complete: %v\n%s", script, err, out)
 	}
 }
 
-// TestIORedis: commands, pipelines, transactions, scripts, scans, subscriptions and
-// blocking through ioredis.
+// TestIORedis tests commands, pipelines, transactions, scripts, scans, subscriptions and blocking through ioredis.
 func TestIORedis(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "ioredis.js", addr) })
 }
 
-// TestNodeRedisCaches: this client keeps copies of what it reads.
+// TestNodeRedisClientSideCaching tests node-redis with client-side caching enabled.
 func TestNodeRedisClientSideCaching(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis-cache.js", addr) })
 }
 
-// TestNodeRedis: pipelines and transactions with scripts through node-redis.
+// TestNodeRedis tests pipelines and transactions that contain scripts through node-redis.
 func TestNodeRedis(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis.js", addr) })
 }
 
-// TestJobQueues: queues of jobs work with everybody at another node, and with keys that lie
-// anywhere: delays, repeats, priorities, limits, flows, retries, and workers that are killed.
-// The scripts hold for redis-server, too.
+// TestJobQueues tests BullMQ and RQ with clients on different nodes and keys on arbitrary shards. It covers delays,
+// repeats, priorities, limits, flows, retries and killed workers. The scripts must also pass against redis-server.
 func TestJobQueues(t *testing.T) {
 	t.Parallel()
 	cl := startCluster(t, 3)

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// redirections counts the replies that send a client elsewhere: there must be none.
+// redirections is a go-redis hook that counts MOVED, ASK and CROSSSLOT errors. Tests expect none.
 type redirections struct{ count atomic.Int64 }
 
 func (r *redirections) observe(err error) {
@@ -45,7 +45,7 @@ func (r *redirections) ProcessPipelineHook(next redis.ProcessPipelineHook) redis
 	}
 }
 
-// slotAware is go-redis's client for clusters; it knows one node.
+// newClusterModeClient returns a go-redis ClusterClient seeded with one node.
 func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirections) {
 	t.Helper()
 	seen := &redirections{}
@@ -61,9 +61,9 @@ func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirec
 	return c, seen
 }
 
-// TestClusterClients: clients that are made for clusters go straight to the owners, are
-// never sent elsewhere, and see everything once when they ask all nodes and add up; at
-// the plain ports of the same nodes clients see one Redis.
+// TestClusterModeClients checks that cluster-mode clients connect directly to the primaries, are never redirected, and
+// count each key once when they aggregate over all nodes. It also checks that the regular ports of the same nodes
+// behave like a single Redis server.
 func TestClusterModeClients(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3} {
@@ -75,16 +75,16 @@ func TestClusterModeClients(t *testing.T) {
 			t.Run("ioredis", func(t *testing.T) { runClientScript(t, "ioredis-cluster.js", last.clusterModeAddr(), nodes) })
 			t.Run("redis-py", func(t *testing.T) { runClientScript(t, "redis-py-cluster.py", last.clusterModeAddr(), nodes) })
 			t.Run("socket.io", func(t *testing.T) { runClientScript(t, "socketio.js", last.clusterModeAddr(), "cluster") })
-			t.Run("ioredis, plain", func(t *testing.T) { runClientScript(t, "ioredis.js", last.addr()) })
-			t.Run("node-redis with copies", func(t *testing.T) {
+			t.Run("ioredis standalone", func(t *testing.T) { runClientScript(t, "ioredis.js", last.addr()) })
+			t.Run("node-redis with client-side caching", func(t *testing.T) {
 				runClientScript(t, "node-redis-cache.js", last.addr(), strconv.Itoa(cl.nodes[0].port))
 			})
-			t.Run("socket.io, plain", func(t *testing.T) { runClientScript(t, "socketio.js", last.addr()) })
+			t.Run("socket.io standalone", func(t *testing.T) { runClientScript(t, "socketio.js", last.addr()) })
 		})
 	}
 }
 
-// goRedisOfClusters does what go-redis's ClusterClient can do with a Redis Cluster.
+// checkGoRedisClusterMode exercises the Redis Cluster features of go-redis's ClusterClient.
 func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 	const keys = 300
 	c, seen := newClusterModeClient(t, cl.nodes[len(cl.nodes)-1])
@@ -100,7 +100,7 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 		primary := st.Node(st.Shards[int(slot.Of([]byte(key)))*len(st.Shards)/slotCount].Primary)
 		master, err := c.MasterForKey(ctx, key)
 		if want := net.JoinHostPort(primary.Host, strconv.Itoa(primary.ClusterModePort)); err != nil || master.Options().Addr != want {
-			t.Fatalf("%s is sent to %v %v, its owner is %s", key, master, err, want)
+			t.Fatalf("%s was routed to %v (%v), but its primary is %s", key, master, err, want)
 		}
 	}
 	cmds, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
@@ -124,10 +124,10 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 		return it.Err()
 	})
 	if err != nil || int(masters.Load()) != len(cl.nodes) || scanned.Load() != keys {
-		t.Errorf("%d masters have %d keys, %v", masters.Load(), scanned.Load(), err)
+		t.Errorf("%d masters returned %d keys: %v", masters.Load(), scanned.Load(), err)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != keys {
-		t.Errorf("DBSIZE adds up to %d, %v", n, err)
+		t.Errorf("DBSIZE sums to %d: %v", n, err)
 	}
 	_, err = c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Incr(ctx, "{tx}a")
@@ -135,7 +135,7 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 		return nil
 	})
 	if err != nil {
-		t.Errorf("a transaction: %v", err)
+		t.Errorf("transaction: %v", err)
 	}
 	sub := c.SSubscribe(ctx, "news")
 	defer sub.Close()
@@ -144,15 +144,14 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 	}
 	expectEqual(t, "spublish", int64(1))(c.SPublish(ctx, "news", "hello").Result())
 	if m, err := sub.ReceiveMessage(ctx); err != nil || m.Payload != "hello" {
-		t.Errorf("a message: %v %v", m, err)
+		t.Errorf("receive message: %v %v", m, err)
 	}
 	if n := seen.count.Load(); n != 0 {
-		t.Errorf("the client was sent elsewhere %d times", n)
+		t.Errorf("the client was redirected %d times", n)
 	}
 }
 
-// slotAwareWhileShardsMove: what a slot-aware client knows may be old; it is served
-// all the same.
+// checkClusterModeDuringMoves checks that a cluster-mode client is served even when its slot map is stale.
 func checkClusterModeDuringMoves(t *testing.T, cl *cluster, until time.Time) {
 	const clients, keys = 4, 50
 	c, seen := newClusterModeClient(t, cl.nodes[0])
@@ -172,12 +171,12 @@ func checkClusterModeDuringMoves(t *testing.T, cl *cluster, until time.Time) {
 	}
 	wg.Wait()
 	if n := seen.count.Load(); n != 0 {
-		t.Errorf("the client was sent elsewhere %d times", n)
+		t.Errorf("the client was redirected %d times", n)
 	}
 }
 
-// redisCLIOfClusters: redis-cli -c is never sent elsewhere, and its tools for clusters
-// find nothing wrong.
+// checkRedisCLIClusterMode checks that redis-cli -c is never redirected and that redis-cli --cluster reports no
+// problems.
 func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
 	findRedisTool(t, "redis-cli")
 	addr := cl.nodes[len(cl.nodes)-1].clusterModeAddr()
@@ -193,7 +192,7 @@ func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
 	out = runRedisTool(t, "redis-cli", addr, "", "--cluster", "check", addr)
 	for _, want := range []string{"[OK] All nodes agree about slots configuration.", "[OK] All 16384 slots covered."} {
 		if !strings.Contains(out, want) {
-			t.Errorf("redis-cli --cluster check does not say %q:\n%s", want, out)
+			t.Errorf("redis-cli --cluster check did not print %q:\n%s", want, out)
 		}
 	}
 	if out := runRedisTool(t, "redis-cli", addr, "", "--cluster", "call", addr, "PING"); strings.Count(out, "PONG") != len(cl.nodes) {

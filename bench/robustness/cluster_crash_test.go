@@ -11,16 +11,16 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// warmUp is how long clients work before something happens, and after it is over.
+// warmUp is how long clients run before a fault and after recovery.
 const warmUp = 600 * time.Millisecond
 
-// leads returns the node that leads the catalog, and the others.
+// awaitLeader waits for a catalog leader, and returns it and the other nodes.
 func (c *cluster) awaitLeader() (leader *node, others []*node) {
 	c.t.Helper()
 	c.await("a leader", func() string {
 		st := c.nodes[0].mustStatus()
 		if leader = nil; st.Leader == 0 {
-			return "nobody leads"
+			return "no leader"
 		}
 		others = nil
 		for _, n := range c.nodes {
@@ -35,10 +35,10 @@ func (c *cluster) awaitLeader() (leader *node, others []*node) {
 	return leader, others
 }
 
-// awaitState waits until a node sees another in a state.
+// awaitState waits until observer reports subject in the given state.
 func (c *cluster) awaitState(observer, subject *node, state string) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("%s sees that %s is %s", observer.name, subject.name, state), func() string {
+	c.await(fmt.Sprintf("%s to report %s as %s", observer.name, subject.name, state), func() string {
 		st, err := observer.status()
 		if err != nil {
 			return err.Error()
@@ -50,10 +50,10 @@ func (c *cluster) awaitState(observer, subject *node, state string) {
 	})
 }
 
-// awaitServed waits until a key is answered for, by way of a node.
+// awaitServed waits until key can be read through a node.
 func (c *cluster) awaitServed(from *node, key string) {
 	c.t.Helper()
-	c.await(key+" is served", func() string {
+	c.await(key+" to be served", func() string {
 		v, err := from.do("EXISTS", key)
 		if err != nil || v.Kind == client.Error {
 			return fmt.Sprint(v.Format(), err)
@@ -62,7 +62,7 @@ func (c *cluster) awaitServed(from *node, key string) {
 	})
 }
 
-// keyOn returns a key with the prefix that a node has.
+// keyInFirstShard returns a key with the given prefix in the first shard for which n is the primary.
 func (c *cluster) keyInFirstShard(n *node, prefix string) string {
 	c.t.Helper()
 	st := n.mustStatus()
@@ -75,24 +75,24 @@ func (c *cluster) keyInFirstShard(n *node, prefix string) string {
 	return ""
 }
 
-// mixed puts keys of both types on the node that fails and on others.
+// mixedPlacement places string and list keys on both the victim and the other nodes.
 func mixedPlacement(victim, b, d *node) [historyKeys]*node {
 	return [historyKeys]*node{victim, b, victim, d, d, b}
 }
 
-var victimKeys = []int{0, 2} // as mixed has them
+var victimKeys = []int{0, 2} // the keys that mixedPlacement puts on the victim
 
-// TestClusterSurvivesKill: a node is killed; the keys of the others go on, its own are
-// refused at once, and are empty when it is back.
+// TestClusterSurvivesKill kills a node in a cluster without replication. Keys on other nodes stay available. Commands
+// on the node's own keys fail promptly, and its shards are empty when it restarts.
 func TestClusterSurvivesKill(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"the leader of the catalog", "a follower"} {
+	for _, scenario := range []string{"the catalog leader", "a follower"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, "--replication-factor", "1")
 			c.losesData = true
 			c.start(c.nodes...)
-			populate(t, c.nodes[0], 2000) // early: nodes tell of their keys now and then
+			populate(t, c.nodes[0], 2000) // populate early, because nodes report their key counts only periodically
 			c.awaitBalanced(c.nodes...)
 			victim, others := c.awaitLeader()
 			if scenario == "a follower" {
@@ -105,9 +105,9 @@ func TestClusterSurvivesKill(t *testing.T) {
 			victim.kill()
 			c.awaitState(others[0], victim, "down")
 			c.awaitState(others[1], victim, "down")
-			t.Logf("found down after %v", time.Since(killed))
+			t.Logf("detected as down after %v", time.Since(killed))
 			if v, err := others[0].do("GET", q.keys[0]); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
-				t.Errorf("a key of a node that is down: %s %v", v.Format(), err)
+				t.Errorf("GET of a key on a node that is down: %s %v", v.Format(), err)
 			}
 			time.Sleep(warmUp)
 			victim.start()
@@ -123,8 +123,8 @@ func TestClusterSurvivesKill(t *testing.T) {
 	}
 }
 
-// checkLoss: the status tells since when the shards of a node that was killed are
-// empty, and about how much was lost.
+// checkLossReported checks that the status reports when a killed node's shards lost their data, and roughly how many
+// keys were lost.
 func checkLossReported(t *testing.T, from, victim *node, shards int, killed time.Time) {
 	t.Helper()
 	st, keys, seen := from.mustStatus(), int64(0), 0
@@ -135,16 +135,16 @@ func checkLossReported(t *testing.T, from, victim *node, shards int, killed time
 		seen++
 		keys += s.LostKeys
 		if at := time.UnixMilli(s.LostAt); at.Before(killed) || at.After(time.Now()) {
-			t.Errorf("shard %d lost its data at %v, the node was killed at %v", s.Shard, at, killed)
+			t.Errorf("shard %d lost its data at %v, but the node was killed at %v", s.Shard, at, killed)
 		}
 	}
 	if seen != shards || keys == 0 {
-		t.Errorf("%d shards of %s have lost data, %d keys in all; it had %d shards", seen, victim.name, keys, shards)
+		t.Errorf("%d shards of %s report data loss, with %d keys in total; want %d shards", seen, victim.name, keys, shards)
 	}
 }
 
-// TestClusterForgets: the shards of a node that is killed and forgotten are empty,
-// on the other nodes.
+// TestClusterRemovesFailedNode checks that, without replication, the shards of a killed and removed node are reopened
+// empty on the other nodes.
 func TestClusterRemovesFailedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "1")
@@ -155,7 +155,7 @@ func TestClusterRemovesFailedNode(t *testing.T) {
 	q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, a, b), a, b)
 	time.Sleep(warmUp)
 	if v, err := a.do("TROUPE", "REMOVE", victim.name); err != nil || v.Kind != client.Error {
-		t.Errorf("FORGET of a node that is up: %s %v", v.Format(), err)
+		t.Errorf("removing a node that is up: got %s %v, want an error", v.Format(), err)
 	}
 	killed := time.Now()
 	victim.kill()
@@ -167,12 +167,13 @@ func TestClusterRemovesFailedNode(t *testing.T) {
 	time.Sleep(warmUp)
 	q.check(t)
 	checkLossReported(t, a, victim, lost, killed)
-	victim.start() // it is a new node
+	victim.start() // it joins as a new node
 	victim.awaitStart()
 	c.awaitBalanced(c.nodes...)
 }
 
-// forget gives a node up that was killed. Status may say a moment sooner than commands that it is down.
+// removeNode removes a failed node. It retries, because the status may report the node as down slightly before the
+// command accepts it.
 func (c *cluster) removeNode(via, victim *node) {
 	c.t.Helper()
 	c.awaitState(via, victim, "down")
@@ -189,7 +190,7 @@ func (c *cluster) removeNode(via, victim *node) {
 
 const pauseDuration = 10 * time.Second
 
-// pause stops a node, whose clients wait as long as it stands still.
+// pause stops a node with SIGSTOP and exempts its clients from the latency limit.
 func (q *faultHistory) pause(victim *node) {
 	q.mu.Lock()
 	q.paused = victim
@@ -197,11 +198,10 @@ func (q *faultHistory) pause(victim *node) {
 	victim.signal(syscall.SIGSTOP)
 }
 
-// TestClusterSurvivesPause: a node that stands still for a while is taken for down,
-// and goes on with its data afterwards.
+// TestClusterSurvivesPause checks that a paused node is marked down and that no data is lost after it resumes.
 func TestClusterSurvivesPause(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"the leader of the catalog", "a follower"} {
+	for _, scenario := range []string{"the catalog leader", "a follower"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, 3)
@@ -209,7 +209,7 @@ func TestClusterSurvivesPause(t *testing.T) {
 			if scenario == "a follower" {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
-			// The clients of the victim wait as long as it does.
+			// The victim's clients stall for as long as it is paused.
 			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
 			time.Sleep(warmUp)
 			q.pause(victim)
@@ -220,18 +220,17 @@ func TestClusterSurvivesPause(t *testing.T) {
 			c.awaitState(others[0], victim, "up")
 			c.awaitServed(others[0], q.keys[0])
 			time.Sleep(warmUp)
-			q.check(t) // nothing is lost
+			q.check(t) // no loss is recorded, so all data must survive
 			for _, s := range others[0].mustStatus().Shards {
 				if s.LostAt != 0 {
-					t.Errorf("shard %+v", s)
+					t.Errorf("shard lost data: %+v", s)
 				}
 			}
 		})
 	}
 }
 
-// TestClusterFences: a node that was given up while it stood still does not answer
-// from what it has.
+// TestRemovedNodeIsFenced checks that a node that was removed while paused does not serve its stale data.
 func TestRemovedNodeIsFenced(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -258,7 +257,7 @@ func TestRemovedNodeIsFenced(t *testing.T) {
 		c.awaitServed(a, k)
 		a.mustDo("SET", k, "new")
 	}
-	// These wait in the victim's sockets when it wakes up.
+	// These commands are waiting in the victim's socket buffers when it resumes.
 	for i, conn := range conns {
 		send(t, conn, "GET", keys[i%len(keys)])
 		send(t, conn, "SET", keys[i%len(keys)], "lost?")
@@ -269,7 +268,7 @@ func TestRemovedNodeIsFenced(t *testing.T) {
 	for i, conn := range conns {
 		get, set, mget := receive(t, conn), receive(t, conn), receive(t, conn)
 		if strings.Contains(get, "old") || strings.Contains(mget, "old") {
-			t.Errorf("the node that was given up answers from its old data: %s, %s, %s", get, set, mget)
+			t.Errorf("the removed node served stale data: %s, %s, %s", get, set, mget)
 		}
 		accepted[keys[i%len(keys)]] = accepted[keys[i%len(keys)]] || set == "+OK"
 	}

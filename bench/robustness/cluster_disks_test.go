@@ -12,8 +12,9 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// TestClusterOfDisks: one node, two or all are killed or told to end at nearly the same time, also while shards move, and
-// start in any order. What clients were told is there each time. With -crashes N it goes on for N rounds.
+// TestClusterKeepsDataAcrossRestarts kills or terminates one, two or all persistent nodes at nearly the same time,
+// possibly while shards are moving, and restarts them in random order. All acknowledged writes must survive. The
+// -crashes flag sets the number of rounds.
 func TestClusterKeepsDataAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
@@ -57,11 +58,12 @@ func TestClusterKeepsDataAcrossRestarts(t *testing.T) {
 	}
 }
 
-// served waits until all nodes see each other and all shards served, and no data lost.
+// awaitAllShardsUp waits until every node sees all members and all shards available. It fails the test if any shard
+// lost data.
 func (c *cluster) awaitAllShardsUp() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		c.await("all shards are served at "+n.name, func() string {
+		c.await("all shards to be available at "+n.name, func() string {
 			st, err := n.status()
 			if err != nil || len(st.Nodes) != len(c.nodes) {
 				return fmt.Sprint(st, err)
@@ -71,7 +73,7 @@ func (c *cluster) awaitAllShardsUp() {
 			}
 			for _, s := range st.Shards {
 				if s.LostAt != 0 {
-					c.t.Fatalf("%d keys of shard %d were lost", s.LostKeys, s.Shard)
+					c.t.Fatalf("lost %d keys of shard %d", s.LostKeys, s.Shard)
 				}
 			}
 			return ""

@@ -14,12 +14,11 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestClustersStayApart: a node of another cluster, by name or by identity, is
-// refused, and says so.
+// TestClustersNeverMerge checks that a node with a different cluster name or ID cannot join, and that it reports why.
 func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
 	one := startCluster(t, 1)
-	one.nodes[0].mustDo("SET", "key", "of one")
+	one.nodes[0].mustDo("SET", "key", "first cluster")
 
 	t.Run("name", func(t *testing.T) {
 		other := newCluster(t, 1)
@@ -35,67 +34,67 @@ func TestClustersNeverMerge(t *testing.T) {
 		outsider.name, outsider.dir = "stranger", t.TempDir()
 		other.start(outsider)
 		other.awaitBalanced(outsider)
-		outsider.mustDo("SET", "key", "of another")
+		outsider.mustDo("SET", "key", "second cluster")
 		id := outsider.mustStatus().ID
 		outsider.kill()
 		outsider.bootstraps, other.seeds = false, one.seeds
 		expectJoinRejected(t, one, outsider)
 		if !outsider.exited() {
 			if got := outsider.mustStatus().ID; got != id {
-				t.Errorf("the node was in cluster %s and is in %s", id, got)
+				t.Errorf("the node moved from cluster %s to %s", id, got)
 			}
 		}
 	})
 }
 
-// expectStranger starts a node that is to join where it cannot.
+// expectJoinRejected starts a node from another cluster and checks that it cannot join c.
 func expectJoinRejected(t *testing.T, c *cluster, outsider *node) {
 	t.Helper()
 	outsider.start()
-	c.await("the stranger says why it is refused", func() string {
+	c.await("the node to report why it was rejected", func() string {
 		out := outsider.stdout.String() + outsider.stderr.String()
-		if !strings.Contains(out, "two clusters never merge") {
+		if !strings.Contains(out, "clusters cannot be merged") {
 			return out
 		}
 		return ""
 	})
 	time.Sleep(time.Second)
 	if out := c.nodes[0].stderr.String(); strings.Contains(out, "name=stranger status=alive") {
-		t.Errorf("the cluster's gossip took the stranger:\n%s", out)
+		t.Errorf("the cluster's gossip accepted the outsider:\n%s", out)
 	}
 	if out := outsider.stderr.String(); strings.Contains(out, "name=n1 status=alive") {
-		t.Errorf("the stranger's gossip took the cluster's node:\n%s", out)
+		t.Errorf("the outsider's gossip accepted the cluster's node:\n%s", out)
 	}
 	if st := c.nodes[0].mustStatus(); len(st.Nodes) != 1 {
-		t.Errorf("the cluster has members %+v", st.Nodes)
+		t.Errorf("unexpected cluster members: %+v", st.Nodes)
 	}
-	if got := c.nodes[0].mustDo("GET", "key"); got != "of one" {
-		t.Errorf("the cluster's key is %q", got)
+	if got := c.nodes[0].mustDo("GET", "key"); got != "first cluster" {
+		t.Errorf("the cluster's key changed to %q", got)
 	}
 	outsider.kill()
 }
 
-// TestClusterOverNetworkNeedsKeys: nodes do not speak in the clear over a network
-// unless they are told that they may.
+// TestClusterOverNetworkRequiresTLS checks that nodes refuse to communicate over a network in plaintext unless
+// --insecure is set.
 func TestClusterOverNetworkRequiresTLS(t *testing.T) {
 	t.Parallel()
 	external := externalAddress()
 	for _, args := range [][]string{
 		{"--bind", cmp.Or(external, "0.0.0.0"), "--join", "192.0.2.2"},
 		{"--advertise", "192.0.2.1", "--join", "192.0.2.2"},
-		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret", "a secret is no encryption"},
+		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret", "a secret does not encrypt traffic"},
 	} {
 		p := startTroupe(t, append(args, "--port", "0")...)
 		code, out := p.exitCode(t), p.stderr.String()
 		for _, want := range []string{"--tls-cert", "--insecure"} {
 			if code != 1 || p.stdout.String() != "" || !strings.Contains(out, want) {
-				t.Errorf("%v ends with %d and does not say %s: %q %q", args, code, want, p.stdout.String(), out)
+				t.Errorf("%v exited with %d, want 1 and a mention of %s: %q %q", args, code, want, p.stdout.String(), out)
 			}
 		}
 	}
 	t.Run("insecure", func(t *testing.T) {
 		if external == "" {
-			t.Skip("this machine has no address but loopback")
+			t.Skip("this machine has only a loopback address")
 		}
 		c := newCluster(t, 1, "--insecure", "--requirepass", "secret")
 		n := c.nodes[0]
@@ -109,7 +108,7 @@ func TestClusterOverNetworkRequiresTLS(t *testing.T) {
 	})
 }
 
-// troupe starts the program as a person would, who has set nothing else.
+// startTroupe starts the troupe binary with only the given arguments, as a user would.
 func startTroupe(t *testing.T, args ...string) *process {
 	t.Helper()
 	bin, err := target.Build()
@@ -119,7 +118,7 @@ func startTroupe(t *testing.T, args ...string) *process {
 	return startProcess(t, exec.Command(bin, args...))
 }
 
-// outerAddress is an address of this machine that is not loopback, "" if it has none.
+// externalAddress returns a non-loopback address of this machine, or "" if there is none.
 func externalAddress() string {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -133,7 +132,7 @@ func externalAddress() string {
 	return ""
 }
 
-// TestDevCluster: one terminal, a whole cluster, and Ctrl-C.
+// TestDevCluster checks that troupe dev starts a whole cluster and that Ctrl-C stops it.
 func TestDevCluster(t *testing.T) {
 	t.Parallel()
 	first := consecutivePorts(t, 3)
@@ -141,14 +140,14 @@ func TestDevCluster(t *testing.T) {
 	var all []*client.Conn
 	for i := range 3 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+i))
-		eventually(t, addr+" is one of a cluster", func() bool {
+		eventually(t, addr+" to join the cluster", func() bool {
 			c, err := client.Dial(addr, waitTimeout)
 			if err != nil {
 				return false
 			}
 			v, err := c.Do(waitTimeout, "TROUPE", "STATUS")
 			if err != nil || strings.Count(string(v.Text), `"client_port"`) < 3 {
-				c.Close() // to whoever has looked whether the port is free, or to a node that still waits
+				c.Close() // connected to a port probe, or to a node that is still starting
 				return false
 			}
 			all = append(all, c)
@@ -167,12 +166,12 @@ func TestDevCluster(t *testing.T) {
 	}
 	for i, c := range all {
 		if _, err := c.Do(waitTimeout, "PING"); err == nil {
-			t.Errorf("node %d goes on", i+1)
+			t.Errorf("node %d is still running", i+1)
 		}
 	}
 }
 
-// devPorts returns the first of n free ports in a row.
+// consecutivePorts returns the first of n consecutive free ports.
 func consecutivePorts(t *testing.T, n int) int {
 	t.Helper()
 	for {

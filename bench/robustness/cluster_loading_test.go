@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 )
 
-// A node that still waits for others says so to its clients, as a Redis does that
-// reads its files. Their connections go on once it serves.
+// TestClusterRepliesLoadingWhileStarting checks that a node that is waiting for its peers replies with LOADING, as
+// Redis does while it loads its files. The same connections must work once the node is ready.
 func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -64,8 +64,9 @@ func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 	expectLoading(t, early, "loading:0")
 }
 
-// A command that is more than a client may send before it has logged in is refused with LOADING too, as the node
-// does not know yet whether its cluster wants a password. Clients try again after that, but not after an error of the protocol.
+// TestClusterRepliesLoadingToLongCommands checks that a command over the pre-authentication size limits also gets
+// LOADING, because the node does not yet know whether the cluster requires a password. Clients retry after LOADING, but
+// not after a protocol error.
 func TestClusterRepliesLoadingToLongCommands(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 2).nodes[0]
@@ -77,19 +78,19 @@ func TestClusterRepliesLoadingToLongCommands(t *testing.T) {
 	}
 }
 
-// expectLoading looks for what INFO says of loading.
+// expectLoading checks that INFO persistence contains the line want.
 func expectLoading(t *testing.T, conn *client.Conn, want string) {
 	t.Helper()
 	info, err := conn.Do(waitTimeout, "INFO", "persistence")
 	if err != nil || !strings.Contains(string(info.Text), "\n"+want+"\r") {
-		t.Errorf("INFO, which must say %s: %s %v", want, info.Text, err)
+		t.Errorf("INFO does not contain %s: %s %v", want, info.Text, err)
 	}
 }
 
-// connect connects to a node that may just have been started.
+// connect connects to a node, retrying in case it has only just started.
 func connect(t *testing.T, n *node) (conn *client.Conn) {
 	t.Helper()
-	n.c.await(n.name+" takes connections", func() string {
+	n.c.await(n.name+" to accept connections", func() string {
 		var err error
 		if conn, err = client.Dial(n.addr(), replyTimeout); err != nil {
 			return err.Error()
@@ -100,7 +101,7 @@ func connect(t *testing.T, n *node) (conn *client.Conn) {
 	return conn
 }
 
-// A node that is told to end while it waits for others does so, without a complaint.
+// TestClusterStopsCleanlyWhileStarting checks that a node that is waiting for its peers shuts down without errors.
 func TestClusterStopsCleanlyWhileStarting(t *testing.T) {
 	t.Parallel()
 	for _, method := range []string{"SIGTERM", "SHUTDOWN"} {

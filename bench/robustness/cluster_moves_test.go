@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// fill stores keys so that shards take a while to move.
+// populate stores enough data that shard moves take some time.
 func populate(t *testing.T, n *node, keys int) {
 	t.Helper()
 	const batch = 500
@@ -35,8 +35,8 @@ func populate(t *testing.T, n *node, keys int) {
 	}
 }
 
-// TestClusterGrowsAndShrinks: no client sees an error, and nothing is lost, while
-// nodes join, are drained and leave, and shards move to and fro.
+// TestClusterGrowsAndShrinks checks that clients see no errors and no data is lost while nodes join, drain and leave,
+// and shards move between them.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
@@ -53,7 +53,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	c.awaitBalanced(c.nodes...)
 	first.mustDo("TROUPE", "DRAIN", drained.name)
 	c.awaitDrained(first, drained)
-	leaving.verify(drained) // who is drained goes on serving its clients
+	leaving.verify(drained) // a drained node keeps serving its clients
 	drained.terminate()
 	c.awaitBalanced(first, second, joined)
 	joining.stop()
@@ -70,12 +70,11 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 }
 
 var (
-	churn   = flag.Duration("churn", 3*time.Second, "how long tests of clusters move shards to and fro")
-	crashes = flag.Int("crashes", 2, "how often a node is killed in the middle of transactions")
+	churn   = flag.Duration("churn", 3*time.Second, "how long cluster tests keep moving shards")
+	crashes = flag.Int("crashes", 2, "number of crash rounds in cluster tests")
 )
 
-// pipelinesInOrder: commands of one pipeline take effect in their order, whatever
-// moves between them.
+// checkPipelineOrder checks that pipelined commands take effect in order, even if their shard moves between them.
 func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 	const clients, keys, depth = 6, 32, 24
 	var wg sync.WaitGroup
@@ -95,7 +94,7 @@ func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 				})
 				for j, r := range got {
 					if err != nil || r.Val() != int64(j+1) {
-						t.Errorf("SET 0 and INCRs in a pipeline of a client of %s: INCR number %d answers %d %v", via.name, j+1, r.Val(), err)
+						t.Errorf("pipeline of SET 0 and INCRs through %s: INCR number %d replied %d %v", via.name, j+1, r.Val(), err)
 						return
 					}
 				}
@@ -106,8 +105,8 @@ func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 	wg.Wait()
 }
 
-// TestClusterServesAtOnce: whoever says that it listens serves all keys, while the
-// other founders still come and the first shards move to them.
+// TestClusterServesDuringBootstrap checks that a node serves all keys as soon as it reports that it is listening, while
+// the other initial nodes are still joining and receiving their first shards.
 func TestClusterServesDuringBootstrap(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
@@ -126,10 +125,10 @@ func TestClusterServesDuringBootstrap(t *testing.T) {
 	}
 }
 
-// awaitEmpty waits until a node that is drained may end.
+// awaitDrained waits until a draining node is empty and can be stopped.
 func (c *cluster) awaitDrained(from, drained *node) {
 	c.t.Helper()
-	c.await(drained.name+" is empty", func() string {
+	c.await(drained.name+" to be drained", func() string {
 		st := from.mustStatus()
 		m := memberOf(st, drained.name)
 		if m == nil || m.State != "leaving" || !st.Drained(m) {
@@ -139,7 +138,7 @@ func (c *cluster) awaitDrained(from, drained *node) {
 	})
 }
 
-// mover moves shards to nodes at random until it is told to end.
+// A shardMover moves random shards to random nodes until it is stopped.
 type shardMover struct {
 	done  chan struct{}
 	wg    sync.WaitGroup
@@ -160,7 +159,7 @@ func startShardMover(c *cluster, seed uint64) *shardMover {
 			case <-time.After(moverPause):
 			}
 			via, to := c.nodes[r.IntN(len(c.nodes))], c.nodes[r.IntN(len(c.nodes))]
-			// Refused if it moves already, or is there.
+			// This fails if the shard is already moving or already on that node.
 			v, err := via.do("TROUPE", "MOVE", strconv.Itoa(r.IntN(shards)), to.name)
 			if err == nil && v.Kind != client.Error {
 				m.moves++
@@ -180,8 +179,8 @@ func (m *shardMover) stop() {
 	}
 }
 
-// TestClusterWhileShardsMove: clients of all kinds on all nodes, while shards move to
-// and fro, a node joins, and is drained.
+// TestClusterWhileShardsMove runs several kinds of client on all nodes while shards move, and while a node joins and is
+// drained.
 func TestClusterWhileShardsMove(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
@@ -194,8 +193,8 @@ func TestClusterWhileShardsMove(t *testing.T) {
 	recorded := checkHistoriesDuring(t, c, seed, func() { time.Sleep(time.Until(until)) })
 	wg.Wait()
 	mover.stop()
-	if t.Logf("%d histories, %d moves by hand", recorded, mover.moves); mover.moves == 0 {
-		t.Error("no shard was moved by hand")
+	if t.Logf("%d histories, %d manual moves", recorded, mover.moves); mover.moves == 0 {
+		t.Error("no manual move succeeded")
 	}
 	checkHistoriesDuring(t, c, seed+1000, func() {
 		c.start(c.addNode())
@@ -205,8 +204,8 @@ func TestClusterWhileShardsMove(t *testing.T) {
 	})
 }
 
-// movingModel is model where shards move: a key that is watched counts as changed when
-// its shard has moved.
+// movingModel extends model for shard moves: EXEC may abort without a write, because a watched key counts as changed
+// once its shard has moved.
 func movingModel() porcupine.Model {
 	m := model
 	m.Step = func(s, input, output any) (bool, any) {
@@ -220,8 +219,7 @@ func movingModel() porcupine.Model {
 	return m
 }
 
-// checkWhile records and checks histories of clients of the first three nodes for as
-// long as something goes on.
+// checkHistoriesDuring records and checks histories on the first three nodes until action returns.
 func checkHistoriesDuring(t *testing.T, c *cluster, seed uint64, action func()) (recorded int) {
 	t.Helper()
 	addrs := []string{c.nodes[0].addr(), c.nodes[1].addr(), c.nodes[2].addr()}
@@ -256,7 +254,7 @@ func checkHistoriesDuring(t *testing.T, c *cluster, seed uint64, action func()) 
 	}
 }
 
-// recordOver is record with clients of several nodes.
+// recordClusterHistory is like recordHistory, but spreads the clients over several nodes.
 func recordClusterHistory(t *testing.T, addrs []string, seed uint64) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)

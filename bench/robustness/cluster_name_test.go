@@ -2,8 +2,8 @@ package robustness
 
 import "testing"
 
-// A name is one node's as long as that answers: a second one is refused at once and leaves
-// nothing behind. Once the first has crashed, its name and place are free.
+// TestClusterNameInUse checks that a node is rejected immediately, without leaving any state, if a live node has the
+// same name. Once that node has crashed, a new node can take its name and its place in the cluster.
 func TestClusterNameInUse(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
@@ -11,14 +11,14 @@ func TestClusterNameInUse(t *testing.T) {
 		for _, first := range c.nodes[:2] {
 			second := c.addNode()
 			second.name, second.dir = first.name, dir
-			second.expectStartupFailure("node "+first.name+" runs already, at "+first.addr(), "--name")
+			second.expectStartupFailure("node "+first.name+" is already running at "+first.addr(), "--name")
 		}
 	}
 	c.awaitBalanced(c.nodes[:2]...)
 
 	first := c.nodes[1]
 	first.kill()
-	again := c.addNode() // at other ports
+	again := c.addNode() // uses different ports
 	again.name = first.name
 	c.start(again)
 	c.awaitBalanced(c.nodes[0], again)

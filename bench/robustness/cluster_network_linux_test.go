@@ -12,13 +12,12 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestClusterTour is README's: three terminals, three times troupe without flags, a
-// fourth, a drain; with clients that must not notice. It has the usual ports for
-// itself.
+// TestClusterQuickStart follows the quick start: it runs troupe three times without flags, adds a fourth node and
+// drains one, and clients must see no errors. It runs in a network namespace because it uses the default ports.
 func TestClusterQuickStart(t *testing.T) {
 	inside, refused := runInNetworkNamespace(t)
 	if refused != "" {
-		t.Skip("needs a network of its own:", refused)
+		t.Skip("needs a network namespace:", refused)
 	}
 	if !inside {
 		return
@@ -42,7 +41,7 @@ func TestClusterQuickStart(t *testing.T) {
 		t.Helper()
 		p := startTroupe(t, append([]string{"cluster"}, args...)...)
 		if code := p.exitCode(t); code != 0 {
-			t.Errorf("troupe cluster %v ends with %d:\n%s%s", args, code, p.stdout.String(), p.stderr.String())
+			t.Errorf("troupe cluster %v exited with %d:\n%s%s", args, code, p.stdout.String(), p.stderr.String())
 		}
 		return p.stdout.String()
 	}
@@ -82,18 +81,18 @@ func TestClusterQuickStart(t *testing.T) {
 	tr.verify(c.nodes[0])
 	expectABC(c.nodes[0])
 	for _, n := range c.nodes {
-		if out := n.stderr.String(); strings.Contains(out, "this node to  ()") {
-			t.Errorf("%s wrote to the terminal:\n%s", n.name, out)
+		if out := n.stderr.String(); strings.Contains(out, "the accepting node in  ()") {
+			t.Errorf("%s printed a malformed message:\n%s", n.name, out)
 		}
 	}
 }
 
-// TestTourOutlivesKill is README's, too: three terminals, a key, one of the nodes is killed, and the key is there. It has the
-// usual ports for itself.
+// TestQuickStartSurvivesKill follows the failover part of the quick start: it starts three nodes, writes a key, kills
+// the key's primary, and reads the key back. It runs in a network namespace because it uses the default ports.
 func TestQuickStartSurvivesKill(t *testing.T) {
 	inside, refused := runInNetworkNamespace(t)
 	if refused != "" {
-		t.Skip("needs a network of its own:", refused)
+		t.Skip("needs a network namespace:", refused)
 	}
 	if !inside {
 		return
@@ -116,12 +115,12 @@ func TestQuickStartSurvivesKill(t *testing.T) {
 		if got := other.mustDo("GET", key); got != "hello" {
 			t.Errorf("GET after the node was killed: %s", got)
 		}
-		victim.process = startTroupe(t) // it takes the port that is free
+		victim.process = startTroupe(t) // the new process takes the freed port
 		c.awaitBalanced(c.nodes...)
 	}
 }
 
-// match puts the processes in the order of the ports that they have found.
+// matchProcessesToPorts assigns each process to the node whose port it has chosen.
 func (c *cluster) matchProcessesToPorts() {
 	c.t.Helper()
 	byPort := map[string]*process{}
@@ -134,27 +133,27 @@ func (c *cluster) matchProcessesToPorts() {
 	}
 	for _, n := range c.nodes {
 		if n.process = byPort[fmt.Sprint(n.port)]; n.process == nil {
-			c.t.Fatalf("nobody listens on port %d", n.port)
+			c.t.Fatalf("no process is listening on port %d", n.port)
 		}
 	}
 }
 
-// network is what is between the nodes of a cluster.
+// A network connects the nodes of a cluster and can inject partitions.
 type network interface {
-	// cut loses what from sends to the others, without a word.
+	// cut silently drops all traffic that from sends to the given nodes.
 	cut(from *node, to ...*node)
-	// heal ends what cut did.
+	// heal undoes cut.
 	heal(from *node, to ...*node)
 }
 
-// separation is how a node is cut off from the others.
+// A partitionMode describes how a node is partitioned from the others.
 type partitionMode struct {
 	name                       string
-	dropOutgoing, dropIncoming bool // is lost
+	dropOutgoing, dropIncoming bool
 	hold                       time.Duration
 }
 
-// each calls f, which cuts or heals, for what is lost.
+// apply calls f, which is either cut or heal, for each affected direction.
 func (s *partitionMode) apply(f func(from *node, to ...*node), isolated *node, others []*node) {
 	if s.dropOutgoing {
 		f(isolated, others...)
@@ -166,34 +165,32 @@ func (s *partitionMode) apply(f func(from *node, to ...*node), isolated *node, o
 	}
 }
 
-// TestClusterPartition: of a cluster that is cut in two, the smaller part refuses
-// within the lease, the larger goes on with the keys it has; nothing that was
-// acknowledged is lost, and it heals. Where the machine refuses networks, a proxy is
-// the network.
+// TestClusterPartition checks that the minority side of a partition stops serving when its lease expires, that the
+// majority keeps serving its keys, that no acknowledged write is lost, and that the cluster heals. It falls back to a
+// proxy if network namespaces are unavailable.
 func TestClusterPartition(t *testing.T) {
 	modes := []partitionMode{
-		{name: "both ways", dropOutgoing: true, dropIncoming: true, hold: replyTimeout + 2*time.Second},
-		{name: "what it sends", dropOutgoing: true},
-		{name: "what it hears", dropIncoming: true},
+		{name: "both directions", dropOutgoing: true, dropIncoming: true, hold: replyTimeout + 2*time.Second},
+		{name: "outgoing only", dropOutgoing: true},
+		{name: "incoming only", dropIncoming: true},
 	}
 	inside, refused := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
 	case inside:
 		runPartitions(t, newNamespaceNetwork, modes...)
 	case refused != "":
-		t.Log("by a proxy, as a network of its own is refused:", refused)
+		t.Log("using a proxy because network namespaces are unavailable:", refused)
 		runPartitions(t, newProxyNetwork, modes...)
 	}
 }
 
-// TestClusterPartitionByProxy: the proxy does for a network, on machines too that do
-// not need it.
+// TestClusterPartitionViaProxy exercises the proxy fallback, even on machines that support network namespaces.
 func TestClusterPartitionViaProxy(t *testing.T) {
 	t.Parallel()
-	runPartitions(t, newProxyNetwork, partitionMode{name: "both ways", dropOutgoing: true, dropIncoming: true})
+	runPartitions(t, newProxyNetwork, partitionMode{name: "both directions", dropOutgoing: true, dropIncoming: true})
 }
 
-// partition cuts the leader of a cluster off, in one way after the other.
+// runPartitions isolates the catalog leader once for each mode.
 func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, modes ...partitionMode) {
 	seed := testSeed(t)
 	c := newCluster(t, 3, "--insecure")
@@ -208,7 +205,7 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		time.Sleep(warmUp)
 		cut := time.Now()
 		mode.apply(fabric.cut, isolated, others)
-		c.await("the smaller part refuses", func() string {
+		c.await("the minority to reject commands", func() string {
 			if v, err := isolated.do("GET", untouched); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
 				return fmt.Sprint(v.Format(), err)
 			}
@@ -217,20 +214,20 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		refusedAfter := time.Since(cut)
 		c.awaitState(others[0], isolated, "down")
 		c.awaitState(others[1], isolated, "down")
-		t.Logf("%s: the smaller part refuses after %v, the larger one knows after %v", mode.name, refusedAfter, time.Since(cut))
+		t.Logf("%s: the minority rejected commands after %v; the majority detected the partition after %v", mode.name, refusedAfter, time.Since(cut))
 		if refusedAfter > replyTimeout {
-			t.Errorf("%s: it served for %v", mode.name, refusedAfter)
+			t.Errorf("%s: the minority kept serving for %v", mode.name, refusedAfter)
 		}
-		for _, k := range victimKeys { // that may be locked by transactions of the other part
+		for _, k := range victimKeys { // these keys may be locked by the majority's transactions
 			start := time.Now()
 			v, err := isolated.do("EXISTS", q.keys[k])
 			if took := time.Since(start); err != nil || v.Kind != client.Error || took > maxReplyLatency {
-				t.Errorf("%s: of key %d the smaller part says %s %v after %v", mode.name, k, v.Format(), err, took)
+				t.Errorf("%s: for key %d, the minority replied %s %v after %v", mode.name, k, v.Format(), err, took)
 			}
 		}
 		c.awaitServed(others[0], q.keys[1])
 		c.awaitServed(others[1], q.keys[3])
-		time.Sleep(mode.hold - time.Since(cut)) // what waits on either side must not wait for the end of it
+		time.Sleep(mode.hold - time.Since(cut)) // waiting commands must get a reply before the partition heals
 		mode.apply(fabric.heal, isolated, others)
 		c.awaitBalanced(c.nodes...)
 		time.Sleep(warmUp)

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// TestClusterPairCut: only the way between two nodes is cut, under transactions. Their clients and those of the third are answered
-// while that lasts, the cluster says what is the matter, and the history is that of one Redis. Where the machine refuses networks, a
-// proxy is the network.
+// TestClusterPartialPartition cuts only the link between two nodes while transactions are running. Clients of all three
+// nodes must keep getting replies, the status must report the partition, and the history must be linearizable. It falls
+// back to a proxy if network namespaces are unavailable.
 func TestClusterPartialPartition(t *testing.T) {
 	inside, refused := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
 	case inside:
 		runPartialPartition(t, newNamespaceNetwork)
 	case refused != "":
-		t.Log("by a proxy, as a network of its own is refused:", refused)
+		t.Log("using a proxy because network namespaces are unavailable:", refused)
 		runPartialPartition(t, newProxyNetwork)
 	}
 }
@@ -39,27 +39,27 @@ func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) networ
 		p.resetCutConns()
 	}
 	for _, n := range c.nodes {
-		c.await(n.name+" tells of the cut", func() string {
+		c.await(n.name+" to report the partition", func() string {
 			p := startTroupe(t, "cluster", "status", "--host", n.host, "--port", fmt.Sprint(n.port), "--pass", c.pass)
 			p.exitCode(t)
-			if out := p.stdout.String(); !strings.Contains(out, "reach") || !strings.Contains(out, "between them") || strings.Contains(out, "forget") {
+			if out := p.stdout.String(); !strings.Contains(out, "reach") || !strings.Contains(out, "firewalls") || strings.Contains(out, "forget") {
 				return out + p.stderr.String()
 			}
 			return ""
 		})
 	}
-	for _, n := range c.nodes { // an answer comes, whichever it is
+	for _, n := range c.nodes { // any reply is acceptable, including an error
 		if _, err := n.do(append([]string{"MGET"}, q.keys[:]...)...); err != nil {
 			t.Errorf("MGET at %s: %v", n.name, err)
 		}
 	}
-	c.await("keys that the third node has are free", func() string {
+	c.await("the third node's keys to be unlocked", func() string {
 		if v, err := third.do("MGET", q.keys[3], q.keys[4]); err != nil || len(v.Text) > 0 {
 			return fmt.Sprint(v.Format(), err)
 		}
 		return ""
 	})
-	q.stop() // so no client waits for the way to come back
+	q.stop() // this returns only if no client is waiting for the link to heal
 	fabric.heal(a, b)
 	fabric.heal(b, a)
 	for _, key := range q.keys {
@@ -67,7 +67,9 @@ func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) networ
 		c.awaitServed(b, key)
 	}
 	t.Log("the slowest reply took", q.slowest)
-	q.slowest = 0 // a command may wait at a lock until the cut is known, and then looks for its key for as long again
+	// Skip the latency limit, because a command may wait on a lock until the partition is detected, and then retry its
+	// key for as long again.
+	q.slowest = 0
 	q.check(t)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGKILL)

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// What protects a cluster is the same at every node, from its first answer on: a node
-// takes the password that the others have, whatever it was started with before.
+// TestClusterSharesOnePassword checks that every node enforces the cluster's password from its first reply onwards. A
+// joining node adopts that password, regardless of how it was started previously.
 func TestClusterSharesOnePassword(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -20,12 +20,12 @@ func TestClusterSharesOnePassword(t *testing.T) {
 	late := c.addNode()
 	late.noPass = true
 	late.start()
-	first := connect(t, late) // the first client there is
-	c.await("an answer of a node that serves", func() string {
+	first := connect(t, late) // the node's first client
+	c.await("a reply other than LOADING", func() string {
 		if got := do(t, first, "GET", "secret"); strings.HasPrefix(got, "-LOADING") {
 			return got
 		} else if !strings.HasPrefix(got, "-NOAUTH") {
-			t.Fatalf("a node that joins without the password answers %s", got)
+			t.Fatalf("a node that joined without a password replied %s, want NOAUTH", got)
 		}
 		return ""
 	})
@@ -34,14 +34,14 @@ func TestClusterSharesOnePassword(t *testing.T) {
 		t.Errorf("with the password: %q", got)
 	}
 	if !strings.Contains(late.stdout.String(), "--askpass") {
-		t.Errorf("the greeting says nothing of the password:\n%s", late.stdout.String())
+		t.Errorf("the startup banner does not mention the password:\n%s", late.stdout.String())
 	}
 
 	other := c.addNode()
 	other.pass = "wr0ng"
-	other.expectStartupFailure("the cluster has another password", "CONFIG SET requirepass")
+	other.expectStartupFailure("does not match the cluster's password", "CONFIG SET requirepass")
 	if st := late.mustStatus(); len(st.Nodes) != 3 {
-		t.Errorf("the node that was refused is a member: %+v", st.Nodes)
+		t.Errorf("the rejected node is a member: %+v", st.Nodes)
 	}
 
 	restarted := c.nodes[1]
@@ -49,7 +49,7 @@ func TestClusterSharesOnePassword(t *testing.T) {
 	late.mustDo("CONFIG", "SET", "requirepass", "n3w")
 	restarted.pass = "s3cret"
 	c.pass = "n3w"
-	restarted.expectStartupFailure("the cluster has another password", "leave that flag out")
+	restarted.expectStartupFailure("does not match the cluster's password", "omit the flag")
 	restarted.noPass = true
 	c.start(restarted)
 	for _, n := range []*node{c.nodes[0], late, restarted} {
@@ -58,20 +58,20 @@ func TestClusterSharesOnePassword(t *testing.T) {
 		}
 		for _, pass := range []string{"", "s3cret", "wr0ng"} {
 			if v, err := doWithPassword(n, pass, "GET", "secret"); err != nil || v.Kind != client.Error {
-				t.Errorf("%s answers who says %q: %s %v", n.name, pass, v.Format(), err)
+				t.Errorf("%s accepted password %q: %s %v", n.name, pass, v.Format(), err)
 			}
 		}
 	}
 	for _, n := range c.nodes {
 		for _, secret := range []string{"s3cret", "wr0ng", "n3w"} {
 			if strings.Contains(n.stdout.String()+n.stderr.String(), secret) {
-				t.Errorf("%s wrote the password %s", n.name, secret)
+				t.Errorf("%s printed the password %s", n.name, secret)
 			}
 		}
 	}
 }
 
-// refused starts a node that must end at once, with one sentence.
+// expectStartupFailure starts a node that must exit with code 1 and a final error line containing all of mentions.
 func (n *node) expectStartupFailure(mentions ...string) {
 	n.c.t.Helper()
 	n.start()
@@ -80,11 +80,11 @@ func (n *node) expectStartupFailure(mentions ...string) {
 	}
 	lines := strings.Split(strings.TrimSpace(n.stderr.String()), "\n")
 	if last := lines[len(lines)-1]; !strings.HasPrefix(last, "troupe: ") || slices.ContainsFunc(mentions, func(w string) bool { return !strings.Contains(last, w) }) {
-		n.c.t.Errorf("%s wrote:\n%s\nwant a line with %q", n.name, n.stderr.String(), mentions)
+		n.c.t.Errorf("%s printed:\n%s\nwant a final line containing %q", n.name, n.stderr.String(), mentions)
 	}
 }
 
-// askAs sends one command after AUTH with a password, if there is one.
+// doWithPassword sends one command on a new connection, after AUTH if pass is not empty.
 func doWithPassword(n *node, pass string, args ...string) (client.Value, error) {
 	c, err := client.Dial(n.addr(), replyTimeout)
 	if err != nil {

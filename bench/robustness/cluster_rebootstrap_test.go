@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Nodes without --dir forget their cluster with their process. As long as one of them
-// remembers it the others wait and say why; once nobody does they found one anew.
+// TestClusterBootstrapsAgain restarts nodes without --dir, which lose their cluster state when they exit. While one
+// node still has that state, the others must wait and report why. Once none has it, they must bootstrap a new cluster.
 func TestClusterBootstrapsAgain(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

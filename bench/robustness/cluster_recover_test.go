@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// held returns how much the node has that tells a status, with its copies.
+// survivingData returns the number of keys and shards that the node reporting st holds, as a primary or as a replica.
 func survivingData(st *session.ClusterStatus) (keys int64, shards int) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.InSync, st.Self) {
@@ -23,8 +23,8 @@ func survivingData(st *session.ClusterStatus) (keys int64, shards int) {
 	return keys, shards
 }
 
-// TestClusterRecovered: two of three nodes are gone for good. The third one is told to go
-// on without them, and has all of its keys and those of its copy; the same two join again, with nothing.
+// TestClusterRecoversFromQuorumLoss kills two of three nodes and runs TROUPE RECOVER on the survivor. It must keep its
+// own keys and those that it replicates. The other two then rejoin without data.
 func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -36,7 +36,7 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	}
 	c.awaitInSync(c.nodes...)
 	own, shards := int64(0), 0
-	c.await("the keys to be counted at all nodes", func() string {
+	c.await("key counts from all nodes", func() string {
 		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
@@ -48,41 +48,41 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 		return ""
 	})
 	if v, err := survivor.do("TROUPE", "RECOVER", "YES"); err != nil || !strings.Contains(string(v.Text), "nothing to recover") {
-		t.Errorf("a cluster that is well: %s, %v", v.Text, err)
+		t.Errorf("RECOVER on a healthy cluster: %s, %v", v.Text, err)
 	}
 	c.nodes[0].kill()
 	c.nodes[1].kill()
-	c.await("the loss of most nodes", func() string {
+	c.await("the loss of quorum", func() string {
 		if m := survivor.mustStatus().Missing; m == nil || len(m.Nodes) != 2 {
 			return fmt.Sprintf("%+v", m)
-		} else if m.Keys < 0 || m.Keys > keys-own { // as it heard last, which may be a while ago
-			t.Errorf("%d keys are missing, of %d this node has %d", m.Keys, keys, own)
+		} else if m.Keys < 0 || m.Keys > keys-own { // the count is from the last report, which may be out of date
+			t.Errorf("%d keys are reported missing, but of %d keys this node holds %d", m.Keys, keys, own)
 		}
 		return ""
 	})
-	if v, err := survivor.do("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which are lost for good", 16-shards)) {
+	if v, err := survivor.do("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which will be permanently lost", 16-shards)) {
 		t.Errorf("without YES: %s, %v", v.Text, err)
 	}
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
-	c.await("all shards to be served", func() string {
+	c.await("all shards to be available", func() string {
 		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool { return !s.Up }) {
-			return "some are not"
+			return "some shards are unavailable"
 		}
 		return ""
 	})
 	if got := survivor.mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
-		t.Errorf("%s keys are left of %d", got, own)
+		t.Errorf("%s keys remain, want %d", got, own)
 	}
 	c.nodes[0].start()
 	c.nodes[1].start()
 	c.awaitBalanced(c.nodes...)
 	if got := c.nodes[0].mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
-		t.Errorf("%s keys with the two that are back, of %d", got, own)
+		t.Errorf("%s keys after the other nodes rejoined, want %d", got, own)
 	}
 }
 
-// TestClusterRecoveredUnderWrites: the node that is left has changes that no partner has confirmed. It tells its status all
-// the same, and can be told to go on.
+// TestClusterRecoversWithUncommittedWrites checks that the survivor still reports its status and accepts TROUPE RECOVER
+// when it has writes that no replica has acknowledged.
 func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -92,20 +92,20 @@ func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	c.nodes[0].signal(syscall.SIGSTOP)
 	c.nodes[1].signal(syscall.SIGSTOP)
 	var writers sync.WaitGroup
-	for i := range 32 { // some of these keys are its own
+	for i := range 32 { // the survivor is the primary for some of these keys
 		writers.Go(func() { _, _ = survivor.do("SET", fmt.Sprint("key", i), "v") })
 	}
 	writers.Wait()
 	c.nodes[0].kill()
 	c.nodes[1].kill()
-	c.await("the loss of most nodes", func() string {
+	c.await("the loss of quorum", func() string {
 		if m := survivor.mustStatus().Missing; m == nil || len(m.Nodes) != 2 {
 			return fmt.Sprintf("%+v", m)
 		}
 		return ""
 	})
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
-	c.await("writes to be taken", func() string {
+	c.await("writes to be accepted", func() string {
 		if v, err := survivor.do("MSET", "a", "1", "b", "2", "c", "3"); err != nil || string(v.Text) != "OK" {
 			return fmt.Sprint(string(v.Text), err)
 		}
@@ -113,8 +113,9 @@ func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	})
 }
 
-// TestClusterRecoveredAtStart: all nodes are killed, and only one comes back. It says whom it waits for, goes on alone when
-// it is told to, with the keys on its disk, and the others give up theirs when they come back after all.
+// TestClusterRecoversDuringStartup kills all nodes and restarts only one. That node must report which nodes it is
+// waiting for and, after TROUPE RECOVER, serve the keys on its disk. The others must set their data aside if they
+// return later.
 func TestClusterRecoversDuringStartup(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
@@ -124,7 +125,7 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 	survivor := c.nodes[2]
 	c.awaitInSync(c.nodes...)
 	own := ""
-	c.await("the keys to be counted at all nodes", func() string {
+	c.await("key counts from all nodes", func() string {
 		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
@@ -140,9 +141,9 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 		n.kill()
 	}
 	survivor.start()
-	c.await("the node to answer", func() string {
+	c.await("the node to respond", func() string {
 		v, err := survivor.do("TROUPE", "RECOVER")
-		if err != nil || !strings.Contains(string(v.Text), "which are lost for good") {
+		if err != nil || !strings.Contains(string(v.Text), "which will be permanently lost") {
 			return fmt.Sprint(string(v.Text), err)
 		}
 		return ""
@@ -156,16 +157,16 @@ func TestClusterRecoversDuringStartup(t *testing.T) {
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	survivor.awaitStart()
 	if got := survivor.mustDo("DBSIZE"); got != own {
-		t.Errorf("%s keys are left of %s", got, own)
+		t.Errorf("%s keys remain, want %s", got, own)
 	}
 	c.start(c.nodes[:2]...)
 	c.awaitBalanced(c.nodes...)
 	if got := c.nodes[0].mustDo("DBSIZE"); got != own {
-		t.Errorf("%s keys with the two that are back, of %s", got, own)
+		t.Errorf("%s keys after the other nodes rejoined, want %s", got, own)
 	}
 	for _, n := range c.nodes[:2] {
 		if aside, err := filepath.Glob(filepath.Join(n.dir, "data-set-aside-*")); err != nil || len(aside) != 1 {
-			t.Errorf("%s has moved aside %v, %v", n.name, aside, err)
+			t.Errorf("%s set aside %v, want one directory: %v", n.name, aside, err)
 		}
 	}
 }

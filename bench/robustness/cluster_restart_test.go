@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// startWithDirs starts a cluster whose nodes keep the catalog on disk.
+// startWithDirs starts a cluster in which each node has a data directory.
 func startWithDirs(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, n, flags...)
@@ -24,7 +24,7 @@ func startWithDirs(t *testing.T, n int, flags ...string) *cluster {
 	return c
 }
 
-// identities is what must be the same after a restart.
+// identities returns the cluster and node identifiers, which must survive a restart.
 func identities(st *session.ClusterStatus) []string {
 	all := []string{st.ID, st.Name}
 	for _, n := range st.Nodes {
@@ -34,7 +34,8 @@ func identities(st *session.ClusterStatus) []string {
 	return all
 }
 
-// TestClusterRestarts: all nodes are killed, and when they are back, in any order, it is the same cluster with the same keys.
+// TestClusterSurvivesFullRestart kills all nodes and restarts them in a different order. The cluster must keep its
+// identity and its keys.
 func TestClusterSurvivesFullRestart(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -58,7 +59,7 @@ func TestClusterSurvivesFullRestart(t *testing.T) {
 	}
 }
 
-// loseTwo: any two of five voters may be killed, and the catalog goes on.
+// checkSurvivesTwoVoterFailures checks that the catalog keeps working when two of five voters are killed.
 func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 	t.Helper()
 	leader, others := c.awaitLeader()
@@ -69,11 +70,11 @@ func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 	c.awaitState(via, leader, "down")
 	c.awaitState(via, others[0], "down")
 	if v, err := via.do("GET", leaderKey); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") || !strings.Contains(string(v.Text), "on its disk") {
-		t.Errorf("a key of a node that is down: %s, %v", v.Text, err)
+		t.Errorf("GET of a key on a node that is down: %s, %v", v.Text, err)
 	}
 	shard := slices.IndexFunc(via.mustStatus().Shards, func(s session.ShardStatus) bool { return s.Primary == memberOf(via.mustStatus(), via.name).Number })
 	via.mustDo("TROUPE", "MOVE", fmt.Sprint(shard), to.name)
-	c.await("a shard moves where three of five are left", func() string {
+	c.await("a shard to move with three of five nodes up", func() string {
 		if s := to.mustStatus().Shards[shard]; s.Primary != memberOf(to.mustStatus(), to.name).Number {
 			return fmt.Sprintf("%+v", s)
 		}
@@ -83,7 +84,7 @@ func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 	c.awaitBalanced(c.nodes...)
 }
 
-// restartAll kills all nodes under load and starts them again.
+// restartAll writes data, kills all nodes, restarts them and verifies the result.
 func restartAll(t *testing.T, c *cluster, before []string) {
 	t.Helper()
 	written := startTraffic(t, 1, 1, c.nodes...)
@@ -106,16 +107,16 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 	c.awaitBalanced(c.nodes...)
 	for _, n := range c.nodes {
 		if after := identities(n.mustStatus()); !slices.Equal(after, before) {
-			t.Errorf("%s sees after the restart %v, before it was %v", n.name, after, before)
+			t.Errorf("%s reports %v after the restart, want %v", n.name, after, before)
 		}
 	}
 	if got := c.nodes[1].mustDo("DBSIZE"); got != size {
-		t.Errorf("DBSIZE is %s of %s", got, size)
+		t.Errorf("DBSIZE is %s, want %s", got, size)
 	}
 	written.verify(c.nodes[4])
 	for _, s := range c.nodes[2].mustStatus().Shards {
 		if s.LostAt != 0 {
-			t.Errorf("shard %d has lost its data", s.Shard)
+			t.Errorf("shard %d lost its data", s.Shard)
 		}
 	}
 	after := startTraffic(t, 2, 1, c.nodes...)
@@ -123,8 +124,8 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 	after.verify(c.nodes[0])
 }
 
-// TestClusterStopsInTurn: nodes that are told to end one after the other hand their keys over, and the last one keeps
-// them. The others wait for it when they are started, and say so.
+// TestClusterStopsSequentially checks that nodes that are stopped one at a time hand off their keys, and that the last
+// one keeps them on disk. On restart, the others must report that they are waiting for it.
 func TestClusterStopsSequentially(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
@@ -140,12 +141,12 @@ func TestClusterStopsSequentially(t *testing.T) {
 			return ""
 		})
 	}
-	if out := c.nodes[2].stdout.String(); !strings.Contains(out, "and is served again when it is started again") {
-		t.Errorf("the last one says\n%s", out)
+	if out := c.nodes[2].stdout.String(); !strings.Contains(out, "will be served again when the node restarts") {
+		t.Errorf("the last node printed:\n%s", out)
 	}
 	for _, n := range c.nodes[:2] {
 		n.start()
-		c.await(n.name+" says whom it waits for", func() string {
+		c.await(n.name+" to report which node it is waiting for", func() string {
 			if out := n.stdout.String(); !strings.Contains(out, "n3 at ") {
 				return out
 			}
@@ -160,8 +161,7 @@ func TestClusterStopsSequentially(t *testing.T) {
 	written.verify(c.nodes[0])
 }
 
-// TestClusterStopsTogether: nodes that are told to end at the same time do not wait
-// for each other.
+// TestClusterStopsSimultaneously checks that nodes that are stopped at the same time do not wait for each other.
 func TestClusterStopsSimultaneously(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
@@ -173,10 +173,10 @@ func TestClusterStopsSimultaneously(t *testing.T) {
 		select {
 		case <-n.done:
 			if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-				t.Errorf("%s ended with %d", n.name, code)
+				t.Errorf("%s exited with %d", n.name, code)
 			}
 		case <-end:
-			t.Fatalf("%s has not ended", n.name)
+			t.Fatalf("%s did not exit", n.name)
 		}
 	}
 }

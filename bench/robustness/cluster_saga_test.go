@@ -17,21 +17,21 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// What a clerk has heard of a transfer.
+// The outcomes of a transaction, as observed by its client.
 const (
 	txnCommitted = "booked"
 	txnRejected  = "refused"
 	txnUnknown   = "unsure"
 )
 
-// entry is one atomic step that writes its tag into several books.
+// An appendTxn is a transaction that appends its tag to several lists.
 type appendTxn struct {
 	tag     string
 	lists   []string
 	outcome string
 }
 
-// ledger is books (lists) on all nodes, and clerks that write in several at once.
+// An appendWorkload runs concurrent appendTxns on lists that are spread over all nodes.
 type appendWorkload struct {
 	c         *cluster
 	primaryOf map[string]*node
@@ -65,7 +65,7 @@ func newAppendWorkload(c *cluster, round int) *appendWorkload {
 	return l
 }
 
-// work lets clerks loose on each node. They ask nobody else when it is gone.
+// start starts the writers on each node. A writer exits when its node dies, instead of switching to another node.
 func (l *appendWorkload) start(seed uint64) {
 	for i := range writersPerNode * len(l.c.nodes) {
 		via := l.c.nodes[i%len(l.c.nodes)]
@@ -90,7 +90,7 @@ func (l *appendWorkload) start(seed uint64) {
 	}
 }
 
-// book writes the tag by EXEC or by a script.
+// runAppendTxn runs the transaction, either as a script or with MULTI and EXEC.
 func runAppendTxn(client *redis.Client, t *appendTxn, script bool) error {
 	ctx := context.Background()
 	if script {
@@ -105,12 +105,12 @@ func runAppendTxn(client *redis.Client, t *appendTxn, script bool) error {
 	return err
 }
 
-// note keeps the outcome, and tells whether there still is a connection.
+// recordOutcome records the outcome of a transaction and reports whether the connection is still open.
 func (l *appendWorkload) recordOutcome(t *appendTxn, err error) bool {
 	var fromServer redis.Error
 	connected := true
 	switch {
-	case err == nil || errors.Is(err, redis.Nil): // the script's own answer
+	case err == nil || errors.Is(err, redis.Nil): // the script returns nil
 		t.outcome = txnCommitted
 	case errors.As(err, &fromServer) && strings.HasPrefix(err.Error(), "CLUSTERDOWN"):
 		t.outcome = txnRejected
@@ -128,8 +128,8 @@ func (l *appendWorkload) recordOutcome(t *appendTxn, err error) bool {
 	return connected
 }
 
-// awaitAnswers writes to each book of the nodes that are left, and returns how long the longest took. While the victim
-// is down a book may be in doubt, because the victim might be alive and prepared, but no write may hang.
+// probeLists writes to every list on the surviving nodes and returns the highest latency. While the victim is down, a
+// list may be in doubt, because the victim might be alive and prepared, but no write may hang.
 func (l *appendWorkload) probeLists(victim, via *node, victimIsDown bool) time.Duration {
 	l.c.t.Helper()
 	var wg sync.WaitGroup
@@ -143,7 +143,7 @@ func (l *appendWorkload) probeLists(victim, via *node, victimIsDown bool) time.D
 			v, err := via.do("RPUSH", b, "probe")
 			inDoubt := victimIsDown && strings.HasPrefix(string(v.Text), "CLUSTERDOWN")
 			if took := time.Since(start); err != nil || v.Kind == client.Error && !inDoubt || took > replyTimeout {
-				l.c.t.Errorf("after a crash elsewhere RPUSH %s answers %s %v after %v", b, v.Format(), err, took)
+				l.c.t.Errorf("after another node crashed, RPUSH %s replied %s %v after %v", b, v.Format(), err, took)
 			} else if int64(took) > longest.Load() {
 				longest.Store(int64(took))
 			}
@@ -153,8 +153,8 @@ func (l *appendWorkload) probeLists(victim, via *node, victimIsDown bool) time.D
 	return time.Duration(longest.Load())
 }
 
-// audit: each transfer is in all of its books that are left, or in none, as its clerk
-// has heard.
+// checkAtomicity checks that each transaction appears in either all or none of its surviving lists, consistent with the
+// outcome that its client observed.
 func (l *appendWorkload) checkAtomicity(victim, via *node) {
 	l.c.t.Helper()
 	client, ctx := via.client(1), testContext(l.c.t)
@@ -168,7 +168,7 @@ func (l *appendWorkload) checkAtomicity(victim, via *node) {
 			l.c.t.Errorf("%s: %v", b, err)
 		}
 		if slices.Sort(tags); len(slices.Compact(slices.Clone(tags))) != len(tags)-countOf(tags, "probe")+1 {
-			l.c.t.Errorf("%s has a tag twice", b)
+			l.c.t.Errorf("%s contains a duplicate tag", b)
 		}
 		content[b] = tags
 	}
@@ -185,12 +185,12 @@ func (l *appendWorkload) checkAtomicity(victim, via *node) {
 			}
 		}
 		if in != 0 && in != remaining || t.outcome == txnCommitted && in != remaining || t.outcome == txnRejected && in != 0 {
-			l.c.t.Errorf("transfer %s to %v, %s, is in %d of the %d books that are left", t.tag, t.lists, t.outcome, in, remaining)
+			l.c.t.Errorf("transaction %s on %v (%s) appears in %d of its %d surviving lists", t.tag, t.lists, t.outcome, in, remaining)
 		}
 	}
-	l.c.t.Logf("transfers: %v", count)
+	l.c.t.Logf("transaction outcomes: %v", count)
 	if count[txnCommitted] == 0 || count[txnRejected] == 0 {
-		l.c.t.Error("the test shows nothing")
+		l.c.t.Error("the test is inconclusive: it needs both committed and rejected transactions")
 	}
 }
 
@@ -203,12 +203,12 @@ func countOf(tags []string, tag string) (n int) {
 	return n
 }
 
-// TestClusterSagasEndByThemselves: a node is killed in the middle of transactions that
-// it coordinates and takes part in. Each ends all or nothing, and leaves no lock once the node is back.
+// TestClusterResolvesTransactionsAfterCrash kills a node while it is coordinating and participating in transactions.
+// Each transaction must be atomic, and no locks may remain once the node has restarted.
 func TestClusterResolvesTransactionsAfterCrash(t *testing.T) {
 	t.Parallel()
 	seed := testSeed(t)
-	c := startCluster(t, 3, "--replication-factor", "1") // with more hardly any transaction fails
+	c := startCluster(t, 3, "--replication-factor", "1") // with replication, hardly any transaction would fail
 	c.losesData = true
 	for round := range *crashes {
 		victim, others := c.awaitLeader()
@@ -220,7 +220,7 @@ func TestClusterResolvesTransactionsAfterCrash(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		victim.kill()
 		longest := l.probeLists(victim, others[0], true)
-		t.Logf("after the crash of %s all books answer within %v", victim.name, longest)
+		t.Logf("after %s crashed, all lists responded within %v", victim.name, longest)
 		c.awaitState(others[0], victim, "down")
 		time.Sleep(200 * time.Millisecond)
 		close(l.stop)

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// TestClusterAnswersAnySequence: whatever a client sends, now to one node and now to another, a cluster answers and has what a
-// redis-server does. See the package sequences.
+// TestClusterRandomSequences checks that a cluster's replies and final keys match those of redis-server for random
+// commands sent to varying nodes. See package sequences.
 func TestClusterRandomSequences(t *testing.T) {
 	t.Parallel()
 	redis := target.StartRedis(t, "--enable-debug-command", "yes")

@@ -11,28 +11,28 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestClusterLosesNothingAtStop: in whatever way a node is told to end, it hands over
-// first. Each way has a node of its own; the last one has all keys in the end.
+// TestClusterGracefulShutdownKeepsData checks that a node hands off its shards before it exits, however the shutdown is
+// requested. Each method stops a different node, so the last node ends up with all keys.
 func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 	t.Parallel()
 	methods := []struct {
 		name string
 		stop func(n *node)
 	}{
-		{"SHUTDOWN", func(n *node) { _, _ = n.do("SHUTDOWN") }}, // its reply is the end of the connection
-		{"SIGTERM, again and again", func(n *node) {
+		{"SHUTDOWN", func(n *node) { _, _ = n.do("SHUTDOWN") }}, // the connection closes instead of replying
+		{"repeated SIGTERM", func(n *node) {
 			for range 20 {
 				n.signal(syscall.SIGTERM)
 				time.Sleep(time.Millisecond)
 			}
 		}},
-		{"Ctrl-C that comes twice", func(n *node) {
+		{"Ctrl-C delivered twice", func(n *node) {
 			n.signal(syscall.SIGINT)
 			n.signal(syscall.SIGINT)
 		}},
-		{"its terminal is closed", func(n *node) { n.signal(syscall.SIGHUP) }},
+		{"terminal closed", func(n *node) { n.signal(syscall.SIGHUP) }},
 	}
-	hangups := make(chan os.Signal, 1) // if nohup has started the tests, nodes would ignore them
+	hangups := make(chan os.Signal, 1) // under nohup, the nodes would otherwise inherit an ignored SIGHUP
 	ossignal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { ossignal.Stop(hangups) })
 	c := newCluster(t, len(methods)+1)
@@ -52,22 +52,22 @@ func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 		select {
 		case <-n.done:
 		case <-time.After(clusterTimeout):
-			t.Fatalf("%s: the node has not ended", method.name)
+			t.Fatalf("%s: the node did not exit", method.name)
 		}
 		if refused := <-lastError; refused != "" {
-			t.Errorf("%s: a client was refused before its connection ended: %s", method.name, refused)
+			t.Errorf("%s: a client got an error before its connection closed: %s", method.name, refused)
 		}
 		if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("%s: it ended with %d", method.name, code)
+			t.Errorf("%s: exit code %d", method.name, code)
 		}
 		if got, err := last.client(1).DBSize(testContext(t)).Result(); err != nil || got != filled {
-			t.Fatalf("%s: %d of %d keys are left (%v)", method.name, got, filled, err)
+			t.Fatalf("%s: %d of %d keys remain (%v)", method.name, got, filled, err)
 		}
 	}
 }
 
-// askUntilClosed asks for keys on all nodes until the connection ends, and then tells what it
-// was refused with, if it was.
+// readUntilClosed reads keys on all nodes until the connection closes. It then sends the last error reply, or "" if
+// there was none, on the returned channel.
 func readUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 	refused = make(chan string, 1)
 	go func() {
@@ -86,7 +86,7 @@ func readUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 	return refused
 }
 
-// mute has the node write what it writes into a pipe, whose reader it returns.
+// redirectOutputToPipe redirects the node's stdout and stderr to a pipe and returns the read end.
 func redirectOutputToPipe(t *testing.T, n *node) *os.File {
 	t.Helper()
 	r, w, err := os.Pipe()

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// TestClusterIsOneRedis: what the tests of one node ask of it, any node of a cluster
-// does, whose clients know nothing of the others.
+// TestClusterBehavesLikeSingleRedis runs the single-node test suites against every node of a cluster, using clients
+// that are unaware of the other nodes.
 func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 	t.Parallel()
 	const shards, rounds = 16, 3
@@ -19,7 +19,7 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 	for i, n := range c.nodes {
 		t.Run(fmt.Sprintf("go-redis at %s", n.name), func(t *testing.T) { checkGoRedis(t, n.addr(), 2+i%2) })
 	}
-	t.Run("histories of all nodes", func(t *testing.T) {
+	t.Run("histories across all nodes", func(t *testing.T) {
 		for i := range uint64(rounds) {
 			h := recordClusterHistory(t, []string{c.nodes[0].addr(), c.nodes[1].addr(), c.nodes[2].addr()}, seed+i)
 			if result := porcupine.CheckOperationsTimeout(model, h, checkerTimeout); result != porcupine.Ok {
@@ -31,7 +31,7 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 			}
 		}
 	})
-	t.Run("as redis-server", func(t *testing.T) {
+	t.Run("matches redis-server", func(t *testing.T) {
 		oracle := target.StartRedis(t).Addr
 		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()

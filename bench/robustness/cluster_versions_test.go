@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// keyOf returns a key that the node owns.
+// keyOf returns a key with the given prefix for which n is the primary.
 func (c *cluster) keyOf(n *node, prefix string) string {
 	c.t.Helper()
 	st := n.mustStatus()
@@ -23,13 +23,13 @@ func (c *cluster) keyOf(n *node, prefix string) string {
 			}
 		}
 	}
-	c.t.Fatal("no key")
+	c.t.Fatal("found no key on the node")
 	return ""
 }
 
-// TestVersions: a node of this version and one of a later one, which knows more commands,
-// are one cluster. What the older one does not know is refused as a whole where it is needed
-// there, and goes once that is upgraded.
+// TestMixedVersions runs the current version in one cluster with a later version that supports more commands. A new
+// command that involves the older node must be rejected without any effect, and must succeed once that node is
+// upgraded.
 func TestMixedVersions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -39,7 +39,7 @@ func TestMixedVersions(t *testing.T) {
 	c.awaitBalanced(old, next)
 	oldKey, nextKey := c.keyOf(old, "there"), c.keyOf(next, "here")
 
-	for i, n := range c.nodes { // what both know goes as ever
+	for i, n := range c.nodes { // commands that both versions support work as usual
 		v := fmt.Sprint("v", i)
 		n.mustDo("MSET", oldKey, v, nextKey, v)
 		for _, m := range c.nodes {
@@ -66,13 +66,13 @@ func TestMixedVersions(t *testing.T) {
 			t.Errorf("%q: %s, %v", args, v.Text, err)
 		}
 		if got := next.mustDo("EXISTS", nextKey, oldKey); got != "0" {
-			t.Errorf("%q was done in part", args)
+			t.Errorf("%q was partially applied", args)
 		}
 		if args[0] == "EVAL" {
-			continue // the older one runs it until it meets the unknown command, as Redis does
+			continue // the older node would run the script up to the unknown command, as Redis does
 		}
 		if v, err := old.do(args...); err != nil || !strings.Contains(string(v.Text), "unknown command") {
-			t.Errorf("%q at the older node: %s, %v", args, v.Text, err)
+			t.Errorf("%q on the older node: %s, %v", args, v.Text, err)
 		}
 	}
 	next.mustDo("NEXTSET", nextKey, "v")
@@ -85,7 +85,7 @@ func TestMixedVersions(t *testing.T) {
 	c.awaitBalanced(old, next)
 	old.mustDo("NEXTMSET", "a", "1", "b", "2", "c", "3", "d", "4")
 	if got := next.mustDo("NEXTNODES"); got != "2" {
-		t.Errorf("%s nodes", got)
+		t.Errorf("NEXTNODES replied %s, want 2", got)
 	}
 	next.mustDo("NEXTCOUNT")
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// witnessed makes a cluster of two nodes that keep keys, and a witness, which is the last.
+// newWitnessCluster returns a cluster of two data nodes and a witness, which is the last node.
 func newWitnessCluster(t *testing.T, flags ...string) (c *cluster, witness *node) {
 	t.Helper()
 	c = newCluster(t, 3, flags...)
@@ -18,8 +18,8 @@ func newWitnessCluster(t *testing.T, flags ...string) (c *cluster, witness *node
 	return c, witness
 }
 
-// TestWitness: of two nodes either is killed under load, and the other one serves all keys, also through the witness. Nothing is
-// lost that was acknowledged. Nobody notices when the witness itself is killed.
+// TestWitnessEnablesFailover kills each of two data nodes in turn under load. The survivor must serve all keys,
+// including through the witness, and no acknowledged write may be lost. Killing the witness must not affect clients.
 func TestWitnessEnablesFailover(t *testing.T) {
 	t.Parallel()
 	c, witness := newWitnessCluster(t, "--replication-factor", "2")
@@ -33,17 +33,17 @@ func TestWitnessEnablesFailover(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 		victim.kill()
 		var all []string
-		for k := range 100 { // on all shards
+		for k := range 100 { // enough keys to cover all shards
 			all = append(all, fmt.Sprint("key", k), fmt.Sprint(i))
 		}
-		c.await("the other node serves all keys", func() string {
+		c.await("the survivor to serve all keys", func() string {
 			if v, err := survivor.do(append([]string{"MSET"}, all...)...); err != nil || string(v.Text) != "OK" {
 				return fmt.Sprint(v.Format(), err)
 			}
 			return ""
 		})
 		if got := witness.mustDo("GET", "key7"); got != fmt.Sprint(i) {
-			t.Errorf("the witness has %q for a key that is %d", got, i)
+			t.Errorf("GET through the witness returned %q, want %d", got, i)
 		}
 		time.Sleep(warmUp)
 		l.stop()
@@ -67,15 +67,16 @@ func TestWitnessEnablesFailover(t *testing.T) {
 			}
 		}
 	}
-	tr := startTraffic(t, testSeed(t), 3, c.nodes[:2]...) // which fails at the first error
+	tr := startTraffic(t, testSeed(t), 3, c.nodes[:2]...) // the traffic fails the test on any error
 	time.Sleep(warmUp)
 	witness.kill()
 	time.Sleep(maxReplyLatency)
 	tr.stop()
 }
 
-// TestWitnessOutlivesTheOthers: nodes without disks have ended, and saved their keys in a file. The next ones do not wait for them,
-// as the witness still knows them, but begin with the file.
+// TestWitnessOutlivesDataNodes restarts data nodes that have no data directory but saved an RDB file on shutdown.
+// Although the witness still remembers their previous incarnations, the new nodes must load the file instead of waiting
+// for them.
 func TestWitnessOutlivesDataNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := newWitnessCluster(t, "--save", "3600 1")

@@ -17,16 +17,16 @@ var newerServers = map[string]func(testing.TB, ...string) *target.Server{
 	"Valkey 9.1": target.StartValkey,
 }
 
-// toOurNames converts the name of a directive to the name under which a node shows or reports it.
+// toTroupeNames converts the name of a directive to the name that Troupe shows or reports.
 var toTroupeNames = strings.NewReplacer(
 	"primary", "master", "slave-lazy", "replica-lazy", "aof-rewrite-cpu", "aof_rewrite_cpu", "-cpulist", "_cpulist",
 	"commandlog-execution-", "slowlog-log-", "commandlog-slow-execution-", "slowlog-", "availability-zone", "zone")
 
 // TestEveryDirectiveOfNewerServers writes every setting of a live server to a file. A node must start from that file,
-// and each directive must be in force or be named in the node's output.
+// and must either apply each directive or report it in its output.
 func TestEveryDirectiveOfNewerServers(t *testing.T) {
 	t.Parallel()
-	// These describe the server's own process, or have no value that a file could hold.
+	// These settings are specific to the server's own process, or have no value that a file could hold.
 	omitted := []string{"port", "dir", "bind", "replicaof", "slaveof", "rdma-bind", "loglevel", "io-threads"}
 	for name, start := range newerServers {
 		t.Run(name, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 				ourValue, known := troupeConfig[ourName]
 				reported := strings.Contains(p.stdout.String(), ": "+ourName+" ")
 				if !(known && ourValue == value) && !reported && !slices.Contains(omitted, name) {
-					t.Errorf("%s %q is neither in force nor reported; the node has %q", name, value, ourValue)
+					t.Errorf("%s %q is neither applied nor reported; the node's value is %q", name, value, ourValue)
 				}
 			}
 		})
@@ -67,7 +67,8 @@ func TestStockConfigOfRedis8(t *testing.T) {
 	}
 }
 
-// TestACLFileOfNewerServers loads the users of a live server, who have rules for commands that Troupe lacks.
+// TestACLFileOfNewerServers loads an ACL file saved by a live server, with rules for commands that Troupe does not
+// support.
 func TestACLFileOfNewerServers(t *testing.T) {
 	t.Parallel()
 	for name, start := range newerServers {
@@ -102,7 +103,8 @@ func TestACLFileOfNewerServers(t *testing.T) {
 	}
 }
 
-// TestUnsafeRulesStopTheStart checks that nothing is skipped that would leave a client with more access than intended.
+// TestUnsafeRulesPreventStartup checks that a node refuses to start if ignoring a directive would give a client more
+// access than intended.
 func TestUnsafeRulesPreventStartup(t *testing.T) {
 	t.Parallel()
 	for line, wantText := range map[string]string{

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// asFileSays keeps launch from overruling the save points of a file.
+// useFileSavePoints stops launch from overriding the save points in a config file.
 var useFileSavePoints = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
 
 func writeFile(t *testing.T, dir, name, text string) (path string) {
@@ -30,7 +30,7 @@ func writeFile(t *testing.T, dir, name, text string) (path string) {
 }
 
 func readFileOrEmpty(path string) string {
-	text, _ := os.ReadFile(path) // none is empty
+	text, _ := os.ReadFile(path) // a missing file reads as empty
 	return string(text)
 }
 
@@ -47,7 +47,8 @@ func configOf(t *testing.T, c *client.Conn) map[string]string {
 	return all
 }
 
-// inForceOrNamed checks that each directive of a file has the value that Redis has, or that the node has said why not.
+// expectAppliedOrReported checks that each directive in a file either has the same value as in Redis or is mentioned in
+// the node's output.
 func expectAppliedOrReported(t *testing.T, path, output string, troupeConfig, redisConfig map[string]string, except ...string) {
 	t.Helper()
 	directives, err := conf.Read(path)
@@ -56,17 +57,18 @@ func expectAppliedOrReported(t *testing.T, path, output string, troupeConfig, re
 	}
 	for _, d := range directives {
 		if troupeConfig[d.Name] != redisConfig[d.Name] && !strings.Contains(output, d.Location()+": ") && !slices.Contains(except, d.Name) {
-			t.Errorf("%s: %s is %q, and %q in Redis", d.Location(), d.Name, troupeConfig[d.Name], redisConfig[d.Name])
+			t.Errorf("%s: %s is %q, but %q in Redis", d.Location(), d.Name, troupeConfig[d.Name], redisConfig[d.Name])
 		}
 	}
 }
 
-// TestDebiansConfig: the file starts a node in the background, unchanged. Flags keep it out of the machine's folders and ports.
+// TestDebianConfig checks that Debian's unmodified redis.conf starts a node as a daemon. Flags keep the node away from
+// the system's directories and ports.
 func TestDebianConfig(t *testing.T) {
 	t.Parallel()
 	path := cmp.Or(os.Getenv("TROUPE_DEBIAN_CONF"), "/etc/redis/redis.conf")
 	if readFileOrEmpty(path) == "" && os.Getenv("TROUPE_DEBIAN_CONF") == "" {
-		t.Skip("TROUPE_DEBIAN_CONF names no copy of Debian's redis.conf")
+		t.Skip("set TROUPE_DEBIAN_CONF to a copy of Debian's redis.conf")
 	}
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
 	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port}
@@ -74,36 +76,37 @@ func TestDebianConfig(t *testing.T) {
 	if p := launch(t, useFileSavePoints, args...); p.exitCode(t) != 0 {
 		t.Fatal(p.stdout.String(), p.stderr.String())
 	}
-	eventually(t, "the start", func() bool { return strings.Contains(readFileOrEmpty(log), "Stop:") })
+	eventually(t, "the node to start", func() bool { return strings.Contains(readFileOrEmpty(log), "Stop:") })
 	pid, err := strconv.Atoi(strings.TrimSpace(readFileOrEmpty(pidfile)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	daemon, _ := os.FindProcess(pid) // it never fails here
+	daemon, _ := os.FindProcess(pid) // FindProcess never fails on Unix
 	defer func() { _ = daemon.Kill() }()
 	if p := launch(t, useFileSavePoints, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 || readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
-		t.Errorf("a second start says %s", p.stderr.String())
+		t.Errorf("a second instance printed: %s", p.stderr.String())
 	}
-	// redis-server opens the file's own log before it reads its flags, so it gets a copy without the machine's paths.
+	// redis-server opens the log file named in its config before it reads its flags, so give it a copy without the
+	// system paths.
 	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(readFileOrEmpty(path))
 	redis, c := target.StartRedis(t, writeFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
 	expectAppliedOrReported(t, path, readFileOrEmpty(log), configOf(t, c), configOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize")
 
-	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // as logrotate may do
+	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // simulate logrotate
 		t.Fatal(err)
 	}
 	do(t, c, "EVAL", "redis.log(redis.LOG_WARNING, 'rotated') redis.call('SET', 'k', 1)", "0")
 	if err := daemon.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the end", func() bool { return readFileOrEmpty(pidfile) == "" })
+	eventually(t, "the node to exit", func() bool { return readFileOrEmpty(pidfile) == "" })
 	if text := readFileOrEmpty(log); !strings.Contains(text, "rotated") || !strings.Contains(text, "Saved 1 key") {
-		t.Errorf("its log:\n%s", text)
+		t.Errorf("unexpected log:\n%s", text)
 	}
 }
 
-// TestEveryDirective gives each parameter of a live redis-server another value, and lets that write its file. A node reads the
-// file as Redis does. Then it is the other way round.
+// TestEveryDirective changes every parameter of a live redis-server and has it rewrite its config file. A node must
+// interpret that file as Redis does. The test then checks the opposite direction.
 func TestEveryDirective(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -118,7 +121,7 @@ func TestEveryDirective(t *testing.T) {
 			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
 		}
 		if other != "" && !strings.HasPrefix(name, "tls-") && !slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients"}, name) {
-			do(t, c, "CONFIG", "SET", name, other) // it refuses some
+			do(t, c, "CONFIG", "SET", name, other) // Redis rejects some of the values
 		}
 	}
 	do(t, c, "CONFIG", "REWRITE")
@@ -130,7 +133,7 @@ func TestEveryDirective(t *testing.T) {
 	expectAppliedOrReported(t, path, p.stdout.String(), troupeConfig, redisConfig, "port")
 	for name := range redisConfig {
 		if _, ok := troupeConfig[name]; !ok {
-			t.Errorf("CONFIG GET does not have %s", name)
+			t.Errorf("CONFIG GET does not return %s", name)
 		}
 	}
 
@@ -149,7 +152,7 @@ func TestEveryDirective(t *testing.T) {
 		other := dial(t, addr)
 		expectAppliedOrReported(t, path, next.stdout.String(), troupeConfig, configOf(t, other), "port")
 		if got := do(t, other, "ACL", "GETUSER", "app"); got != user {
-			t.Errorf("users %s, want %s", got, user)
+			t.Errorf("ACL GETUSER returned %s, want %s", got, user)
 		}
 	}
 }
@@ -157,10 +160,10 @@ func TestEveryDirective(t *testing.T) {
 func TestInvalidConfigPreventsStartup(t *testing.T) {
 	t.Parallel()
 	for line, wantText := range map[string]string{
-		"loadmodule x.so":            "cannot run Redis modules",
+		"loadmodule x.so":            "does not support Redis modules",
 		`rename-command FLUSHALL ""`: "-flushall",
-		"requirepas secret":          "the closest one is requirepass",
-		"requirepass a # b":          "give one value",
+		"requirepas secret":          "did you mean requirepass?",
+		"requirepass a # b":          "expected one value",
 		"databases 32":               "between 1 and 16",
 		"maxmemory much":             "such as 2gb",
 		"requirepass-file /dev/null": "is empty",
@@ -170,24 +173,25 @@ func TestInvalidConfigPreventsStartup(t *testing.T) {
 	}
 }
 
-// TestServiceSettings: who overrules whom, a secret from a file, a log in JSON, and what a signal does.
+// TestServiceSettings checks the precedence of config sources, reading a password from a file, JSON logging, and
+// shutdown on a signal.
 func TestServiceSettings(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
 	path := writeFile(t, dir, "a.conf", fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
 		"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port, writeFile(t, dir, "secret", "s3cret\n")))
 	p := launch(t, []string{"TROUPE_SLOWLOG_MAX_LEN=200", "TROUPE_BUSY_REPLY_THRESHOLD=200"}, "node", path, "--lua-time-limit", "300")
-	eventually(t, "the start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
+	eventually(t, "the node to start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
 	c := dial(t, "127.0.0.1:"+port)
 	do(t, c, "AUTH", "s3cret")
 	if s := configOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+s["requirepass"] != "10020030010s3cret" {
-		t.Errorf("its settings: %v", s)
+		t.Errorf("unexpected settings: %v", s)
 	}
 	do(t, c, "CONFIG", "SET", "requirepass", "s3cret2")
 	do(t, c, "CONFIG", "REWRITE")
 	sendSignal(t, p, syscall.SIGINT)
 	if p.exitCode(t) != 0 || readFileOrEmpty(filepath.Join(dir, "dump.rdb")) == "" {
-		t.Error("it has not saved")
+		t.Error("the node did not save on SIGINT")
 	}
 	output := p.stdout.String() + p.stderr.String()
 	for line := range strings.Lines(output) {
@@ -196,6 +200,6 @@ func TestServiceSettings(t *testing.T) {
 		}
 	}
 	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") || !strings.Contains(output, "a.conf:4: hz has no effect") {
-		t.Errorf("its log and its file:\n%s", all)
+		t.Errorf("unexpected log or config file:\n%s", all)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// outputOf runs the program, and returns what it has written.
+// outputOf runs troupe and returns its standard output.
 func outputOf(t *testing.T, args ...string) string {
 	t.Helper()
 	p := startTroupe(t, args...)
@@ -21,7 +21,8 @@ func outputOf(t *testing.T, args ...string) string {
 	return p.stdout.String()
 }
 
-// reading reads some thousand keys a second until stop is called. key names the i-th.
+// startReadLoad reads several thousand keys per second until stop is called. The function key returns the i-th key to
+// read.
 func startReadLoad(n *node, key func(i int) string) (stop func()) {
 	ctx, cancel := context.WithCancel(n.c.t.Context())
 	client := n.client(1)
@@ -32,13 +33,13 @@ func startReadLoad(n *node, key func(i int) string) (stop func()) {
 			for end := i + 200; i < end; i++ {
 				pipe.Exists(ctx, key(i))
 			}
-			_, _ = pipe.Exec(ctx) // only the load counts
+			_, _ = pipe.Exec(ctx) // the replies do not matter
 		}
 	})
 	return func() { cancel(); running.Wait() }
 }
 
-// plant writes keys with a prefix, and values of a size.
+// writeKeys writes keys with the given prefix and value size.
 func writeKeys(n *node, prefix string, keys, size int) {
 	n.c.t.Helper()
 	const batch = 1000
@@ -52,7 +53,8 @@ func writeKeys(n *node, prefix string, keys, size int) {
 	}
 }
 
-// TestConsoleKnowsKeys: hot keys, big keys and memory by names are simply there, and a span of time shows what it had.
+// TestConsoleKeyAnalysis checks that the console shows hot keys, large keys and memory by prefix without any setup, and
+// that selecting a time range shows the data for that range.
 func TestConsoleKeyAnalysis(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -74,7 +76,7 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 
 	start := time.Now()
 	stop := startReadLoad(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
-	t.Logf("a key with 20 %% of the load topped the list after %v", p.awaitText("#hot tbody tr:first-child", "user:0").Round(time.Millisecond))
+	t.Logf("a key with 20%% of the load topped the list after %v", p.awaitText("#hot tbody tr:first-child", "user:0").Round(time.Millisecond))
 	if err := a.client(1).HGetAll(t.Context(), "cart:7").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +86,7 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	p.drag(ended.Add(2*time.Second), ended.Add(3*time.Second))
 	p.awaitText("#hot", "No key stands out.")
 	if slow := p.eval("slow.innerText"); strings.Contains(slow, "HGETALL") {
-		t.Errorf("seconds after it: %s", slow)
+		t.Errorf("a later time range shows the slow command: %s", slow)
 	}
 	p.drag(start, ended)
 	p.awaitText("#hot", "user:0")
@@ -98,11 +100,11 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	p.click("#sweep button", "Delete them")
 	p.awaitText("#sweep", "1,500 keys deleted.")
 	if got := a.mustDo("DBSIZE"); got != "3001" {
-		t.Errorf("%s keys are left", got)
+		t.Errorf("%s keys remain, want 3001", got)
 	}
 }
 
-// busyKeys returns a key in each of a node's shards.
+// keyPerShard returns one key in each shard for which n is the primary.
 func keyPerShard(n *node) (keys []string) {
 	st := n.mustStatus()
 	for _, s := range st.Shards {
@@ -117,11 +119,11 @@ func keyPerShard(n *node) (keys []string) {
 	return keys
 }
 
-// TestConsoleShowsWork: a rebalance shows first what it would move, shards move for load and say so, and a drain has a bar
-// and ends with the word that the node may be switched off.
+// TestConsoleShowsTasks checks that the console previews a rebalance, explains load-based shard moves, shows the
+// progress of a drain, and reports when the drained node can be stopped.
 func TestConsoleShowsTasks(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64") // so many moves take some seconds
+	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64") // this many moves take a few seconds
 	a, b := c.nodes[0], c.nodes[1]
 	writeKeys(a, "user:", 20_000, 100)
 	p := openTab(t, a.consoleURL()+"#cluster")
@@ -135,12 +137,12 @@ func TestConsoleShowsTasks(t *testing.T) {
 	}
 	defer startReadLoad(b, func(i int) string { return keys[i%len(keys)] })()
 	a.mustDo("CONFIG", "SET", "rebalance-min-ops", "100")
-	const reason = "one node ran many more commands than the other"
+	const reason = "evening out command load"
 	p.awaitText("main", reason)
 	p.click(".btn", "Rebalance now")
 	p.open("log")
 	p.awaitText("main", "moved from n2 to n1: "+reason)
-	c.await("the reason in a log, and the other node's keys in HOTKEYS", func() string {
+	c.await("the reason to be logged and HOTKEYS to include the other node's keys", func() string {
 		hot, err := client.HotKeysGet(t.Context()).Result()
 		if err != nil || len(hot.ByCPUTime) != 3 || !strings.HasPrefix(hot.ByCPUTime[0].Key, "busy:") || !strings.Contains(a.stderr.String()+b.stderr.String(), reason) {
 			return fmt.Sprint(hot, err)
@@ -152,10 +154,10 @@ func TestConsoleShowsTasks(t *testing.T) {
 	p.awaitText("h2", "Nothing is running.")
 	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".wk:has(.bar)")?.innerText }).observe(document.body, { subtree: true, childList: true, characterData: true })`)
 	a.mustDo("TROUPE", "DRAIN", b.name)
-	p.awaitText(".lead", "n2 is empty: safe to switch off.")
-	for _, want := range []string{"Drain n2", "It leaves the cluster", " s left"} {
+	p.awaitText(".lead", "n2 is drained and safe to stop.")
+	for _, want := range []string{"Drain n2", "The node is leaving", " s left"} {
 		if bars := p.eval("window.bars"); !strings.Contains(bars, want) {
-			t.Errorf("no bar has said %q: %s", want, bars)
+			t.Errorf("no progress bar showed %q: %s", want, bars)
 		}
 	}
 }

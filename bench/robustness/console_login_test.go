@@ -7,7 +7,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestConsoleLogin: a person logs in as one of Redis's users, sees that user's keys, and is out when the user is deleted.
+// TestConsoleLogin checks that an ACL user can log in, sees only permitted keys, and is logged out when the user is
+// deleted.
 func TestConsoleLogin(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -21,7 +22,7 @@ func TestConsoleLogin(t *testing.T) {
 	p.do(chromedp.Focus("[name=user]"), chromedp.KeyEvent("one"), chromedp.Focus("[name=password]"), chromedp.KeyEvent("p\r"))
 	p.awaitText(".keys", "app1:mine")
 	if text := p.eval("document.body.innerText"); strings.Contains(text, "theirs") {
-		t.Errorf("the page shows another user's key:\n%s", text)
+		t.Errorf("the console shows another user's key:\n%s", text)
 	}
 	for _, screen := range []string{"clients", "log", "settings"} {
 		p.open(screen)

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// page returns the address of a node's page.
+// consoleURL returns the URL of the node's console.
 func (n *node) consoleURL() string {
 	n.c.t.Helper()
 	var all []stats.Node
@@ -26,15 +26,16 @@ func (n *node) consoleURL() string {
 	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
 }
 
-// TestConsoleSaysWhatIsWrong: the page's first line is the answer, from any node, and a person needs to do nothing for it.
+// TestConsoleReportsFailures checks that the console's headline reports the cluster's health, from any node and without
+// user action.
 func TestConsoleReportsFailures(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "2")
 	a, b, victim := c.nodes[0], c.nodes[1], c.nodes[2]
 	a.mustDo("SET", "k", "v")
 	p := openTab(t, a.consoleURL())
-	p.awaitText("h1", "All is well. Nothing needs you.")
-	p.awaitText(".more", "on 3 of 3 nodes. Any one node may stop without loss.")
+	p.awaitText("h1", "The cluster is healthy. No action is needed.")
+	p.awaitText(".more", "on 3 of 3 nodes. Any one node can fail without data loss.")
 
 	sentinel := b.client(1).PSubscribe(t.Context(), "+*")
 	defer sentinel.Close()
@@ -42,15 +43,15 @@ func TestConsoleReportsFailures(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The page keeps what it has said, as a test on a busy machine may look too late.
+	// Record every headline in the page, because on a busy machine the test may miss a brief one.
 	p.eval(`import("/state.js").then(s => s.finding.subscribe(f => document.head.append(Object.assign(document.createElement("said"), {innerText: f.say}))))`)
-	p.awaitText("said", "All is well")
+	p.awaitText("said", "The cluster is healthy")
 	victim.kill()
-	t.Logf("%v after a node was killed the page said so", p.awaitText("said", "do not answer").Round(time.Millisecond))
+	t.Logf("the console reported the failure %v after the node was killed", p.awaitText("said", "are unavailable").Round(time.Millisecond))
 	if title := p.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
-		t.Error("the title says something else")
+		t.Error("the page title does not match the headline")
 	}
-	p.awaitText("h1", victim.name+" is gone. All data is served.")
+	p.awaitText("h1", victim.name+" is down. All data is available.")
 	master := fmt.Sprintf("%s %s %d", victim.name, victim.host, victim.port)
 	for _, want := range []string{"+sdown: master " + master, "+odown: master " + master, "+failover-end: master " + master, "+switch-master: " + master + " 127.0.0.1 "} {
 		for got, err := any(nil), error(nil); !strings.Contains(fmt.Sprint(got), want); {
@@ -59,38 +60,39 @@ func TestConsoleReportsFailures(t *testing.T) {
 			}
 		}
 	}
-	if out := outputOf(t, "cluster", "status", "--port", fmt.Sprint(a.port)); !strings.HasPrefix(out, victim.name+" is gone. All data is served.") {
-		t.Errorf("the terminal says something else: %s", out)
+	if out := outputOf(t, "cluster", "status", "--port", fmt.Sprint(a.port)); !strings.HasPrefix(out, victim.name+" is down. All data is available.") {
+		t.Errorf("troupe cluster status does not match the console: %s", out)
 	}
 
-	// The page goes on with another node when its own has gone, without being loaded again.
+	// When its own node fails, the console switches to another node without a reload.
 	victim.start()
 	victim.awaitStart()
 	c.awaitBalanced(c.nodes...)
-	p.awaitText("h1", "All is well")
+	p.awaitText("h1", "The cluster is healthy")
 	p.eval(`(window.mark = "still the same page")`)
 	p.awaitText("#via", "Live from "+a.name)
 	a.kill()
 	start := time.Now()
 	for strings.Contains(p.eval(`document.querySelector("#via").innerText`), "Live from "+a.name) {
 		if time.Since(start) > waitTimeout {
-			t.Fatal("the page ends with its node")
+			t.Fatal("the console did not switch to another node")
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	p.awaitText("#via", "Live from ")
-	t.Logf("%v after its own node was killed the page went on with another", time.Since(start).Round(time.Millisecond))
+	t.Logf("the console switched nodes %v after its own node was killed", time.Since(start).Round(time.Millisecond))
 	if mark := p.eval("window.mark"); mark != "still the same page" {
-		t.Error("the page was loaded again")
+		t.Error("the page was reloaded")
 	}
 
-	// A node that only stands still keeps its figures, and they say their age.
+	// The last stats of a paused node stay visible and are marked as stale.
 	p.eval(`(location.hash = "cluster")`)
 	paused := b
 	if strings.Contains(p.eval(`document.querySelector("#via").innerText`), "Live from "+b.name) {
 		paused = victim
 	}
-	// The console's node collects stats only while someone watches, so wait until it has some of the paused node.
+	// The console's node collects stats only while a browser is connected, so wait until it has some for the node to be
+	// paused.
 	p.eval(`import("/state.js").then(s => s.view.subscribe(v => v.nodes.filter(n => n.age >= 0).forEach(n =>
 		document.head.append(Object.assign(document.createElement("seen"), {innerText: n.name})))))`)
 	p.awaitText("seen", paused.name)
@@ -99,7 +101,8 @@ func TestConsoleReportsFailures(t *testing.T) {
 	p.awaitText(".nd h3", "figures from then")
 }
 
-// TestConsoleCannotHurt: it is read only until it is unlocked, each button says its command, and that does the same elsewhere.
+// TestConsoleIsReadOnlyUntilUnlocked checks that the console rejects writes until it is unlocked, and that each button
+// shows a command that has the same effect from any client.
 func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
@@ -107,12 +110,12 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	p := openTab(t, a.consoleURL())
 	p.awaitText("#lock", "Read only")
 	p.typeCommand("SET k 1")
-	p.awaitText("#log", "Not done: this page is read only.")
+	p.awaitText("#log", "Not executed: the console is read-only.")
 	p.eval(`(location.hash = "cluster")`)
 	p.click(".btn", "Drain")
-	p.awaitText("#log", "Not done")
+	p.awaitText("#log", "Not executed")
 	if got := a.mustDo("DBSIZE"); got != "0" {
-		t.Errorf("%s keys", got)
+		t.Errorf("DBSIZE is %s, want 0", got)
 	}
 
 	command := p.eval(`[...document.querySelectorAll("[data-c]")].map(e => e.dataset.c).find(c => c.includes("DRAIN ` + b.name + `"))`)
@@ -121,11 +124,11 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	p.typeCommand("SET k 1")
 	p.awaitText("#log", "OK")
 	p.typeCommand("FLUSHALL")
-	p.awaitText("#log", "this deletes 1 key on 16 shards. To do it, type: FLUSHALL "+c.name)
+	p.awaitText("#log", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
 	if got := a.mustDo("GET", "k"); got != "1" {
 		t.Errorf("k is %q", got)
 	}
-	if got := a.mustDo(strings.Fields(command)...); got != "OK" { // as a terminal would send it
+	if got := a.mustDo(strings.Fields(command)...); got != "OK" { // send it as redis-cli would
 		t.Errorf("%s: %s", command, got)
 	}
 	p.awaitText(".nd h3", "its shards over")
@@ -133,7 +136,8 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	p.awaitText("main", "command=SET k … from=127.0.0.1:")
 }
 
-// TestConsoleFindsKeysAndSlowCommands: an exact name opens at once, and what is slow is there in two clicks.
+// TestConsoleFindsKeysAndSlowCommands checks that searching for an exact key name opens the key, and that keyboard
+// shortcuts reach the slow commands and the other screens.
 func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
@@ -142,12 +146,12 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	a.mustDo("HSET", "user:1842", "name", "Ada", "born", "1815")
 	a.mustDo("HGETALL", "user:1842")
 	p := openTab(t, a.consoleURL())
-	p.awaitText("h1", "All is well")
+	p.awaitText("h1", "The cluster is healthy")
 	p.do(chromedp.KeyEvent("/"))
 	if at := p.eval("document.activeElement.id"); at != "find" {
-		t.Fatalf("/ leads to %q", at)
+		t.Fatalf("/ focused %q, want the search field", at)
 	}
-	p.eval(`(document.activeElement.value = "")`) // a real key would not have typed itself
+	p.eval(`(document.activeElement.value = "")`) // a real key press would not have inserted the slash
 	p.do(chromedp.KeyEvent("user:1842\r"))
 	p.awaitText(".open", "hash, 2 fields")
 	p.awaitText(".open dl", "Ada")
@@ -159,13 +163,13 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	}
 }
 
-// TestConsolePicture writes the picture that README shows, if it is asked to:
+// TestConsoleScreenshot writes the screenshot for the README, on request:
 //
-//	TROUPE_PICTURE=console.png go test ./bench/robustness -run TestConsolePicture
+//	TROUPE_PICTURE=console.png go test ./bench/robustness -run TestConsoleScreenshot
 func TestConsoleScreenshot(t *testing.T) {
 	file := os.Getenv("TROUPE_PICTURE")
 	if file == "" {
-		t.Skip("TROUPE_PICTURE names no file")
+		t.Skip("TROUPE_PICTURE is not set")
 	}
 	c := newCluster(t, 3)
 	c.name = "shop"
@@ -184,7 +188,7 @@ func TestConsoleScreenshot(t *testing.T) {
 					pipe.Get(t.Context(), fmt.Sprint("session:", r.IntN(100_000)))
 					pipe.Set(t.Context(), user, strings.Repeat("x", 100+r.IntN(400)), 0)
 				}
-				_, _ = pipe.Exec(t.Context()) // keys that are not there are errors
+				_, _ = pipe.Exec(t.Context()) // missing keys are reported as errors
 			}
 		})
 	}
@@ -198,8 +202,8 @@ func TestConsoleScreenshot(t *testing.T) {
 	}
 }
 
-// manyNodes shows the page a cluster of 64 nodes with 1,024 shards, on the screen Cluster, and returns how many names it
-// shows, and how many milliseconds an update takes.
+// manyNodesScript feeds a cluster of 64 nodes and 1,024 shards to the console's Cluster screen. It returns the number
+// of node names shown and the median update time in milliseconds.
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
 	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), copied_by: [(i + 1) % 64 + 1] }))
@@ -221,7 +225,7 @@ const manyNodesScript = `(async () => {
 	return names + ' ' + times.sort((a, b) => a - b)[10].toFixed(1)
 })()`
 
-// TestConsoleManyNodes: names never vanish, however many nodes there are.
+// TestConsoleManyNodes checks that the console shows every node's name even in a large cluster.
 func TestConsoleManyNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
@@ -229,16 +233,16 @@ func TestConsoleManyNodes(t *testing.T) {
 	p.awaitText(".nd h3", c.nodes[1].name)
 	names, millis, _ := strings.Cut(p.awaitPromise(manyNodesScript), " ")
 	if t.Logf("an update of 64 nodes with 1,024 shards takes %s ms", millis); names != "64" {
-		t.Errorf("%s names of 64", names)
+		t.Errorf("%s of 64 names are shown", names)
 	}
 
-	// All of the page has come from its node, in less than 100 KB.
+	// The whole console must be served by its node and be smaller than 100 KB.
 	t.Logf("first paint after %s ms", p.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
 	const files = `performance.getEntries().filter(e => e.initiatorType && e.initiatorType != "fetch")`
 	if size, _ := strconv.Atoi(p.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 || size > 100_000 {
 		t.Errorf("the page is %d bytes", size)
 	}
 	if foreign := p.eval(files + `.map(e => e.name).filter(name => !name.startsWith(location.origin))`); foreign != "" {
-		t.Errorf("it has asked for %s", foreign)
+		t.Errorf("the console loaded external resources: %s", foreign)
 	}
 }

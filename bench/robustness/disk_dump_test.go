@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestDumpIsTakenOver: a node with a --dir begins with the dump.rdb there, and has all of it in its log: after kill -9
-// it needs the file no more.
+// TestDumpIsLoadedIntoLog checks that a node with --dir loads the dump.rdb found there and writes its contents to the
+// log, so that it no longer needs the file after kill -9.
 func TestDumpIsLoadedIntoLog(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
@@ -18,10 +18,11 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		flags []string
 		says  string
 	}{
-		{[]string{"--save", "3600 1", "--appendonly", "no"}, "saved in "},
-		{[]string{"--save", "3600 1", "--appendonly", "no"}, "Loaded 3,001 keys from dump.rdb"}, // in its cluster
+		{[]string{"--save", "3600 1", "--appendonly", "no"}, "saved to "},
+		// Restarts in its existing cluster.
+		{[]string{"--save", "3600 1", "--appendonly", "no"}, "Loaded 3,001 keys from dump.rdb"},
 		{[]string{"--save", "3600 1", "--appendfsync", "always"}, "Loaded 3,001 keys from dump.rdb"},
-		{nil, "kept in "},
+		{nil, "persisted in "},
 	} {
 		c := newCluster(t, 1, step.flags...)
 		c.name = "TestDumpIsTakenOver" + filepath.Base(filepath.Dir(dir))
@@ -29,7 +30,7 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		n.dir = dir
 		c.start(n)
 		if out := n.stdout.String(); !strings.Contains(out, step.says) {
-			t.Errorf("%v: it says\n%s", step.flags, out)
+			t.Errorf("%v: unexpected output:\n%s", step.flags, out)
 		}
 		if i == 0 {
 			populate(t, n, keys)
@@ -37,10 +38,10 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 			n.mustDo("RPUSH", "list", "a", "b")
 		}
 		if got := n.mustDo("DBSIZE") + n.mustDo("LLEN", "list"); got != "30012" {
-			t.Errorf("%v: %s keys", step.flags, got)
+			t.Errorf("%v: DBSIZE and LLEN are %s", step.flags, got)
 		}
 		if got := n.mustDo("FCALL", "f", "0"); got != "7" {
-			t.Errorf("%v: the function answers %s", step.flags, got)
+			t.Errorf("%v: the function returned %s", step.flags, got)
 		}
 		if i > 1 {
 			n.kill()
@@ -54,7 +55,8 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		if i == 0 {
 			continue
 		}
-		for _, other := range []string{"log", "node.json", "incarnation.json"} { // as if only the file was brought here
+		// Keep only dump.rdb, as if it had been copied here.
+		for _, other := range []string{"log", "node.json", "incarnation.json"} {
 			if err := os.RemoveAll(filepath.Join(dir, other)); err != nil {
 				t.Fatal(err)
 			}

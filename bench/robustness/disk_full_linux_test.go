@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// onSmallDisk makes a node have a disk of its own of so many MB, some of which a file named filler has.
+// useSmallDisk gives the node a private file system of size MB, with a file named filler that occupies filler MB.
 func useSmallDisk(n *node, size, filler int) {
 	script := fmt.Sprintf(`mount -t tmpfs -o size=%dm small "$0" && head -c %dM /dev/zero >"$0/filler" && exec "$@"`, size, filler)
 	n.wrap = func(cmd *exec.Cmd) {
@@ -23,12 +23,12 @@ func useSmallDisk(n *node, size, filler int) {
 	}
 }
 
-// TestSmallDisk: once the disk is full writes are refused and reads go on. When it has room again writes are taken.
-// Nothing that was acknowledged is missing, and the node stays a member of its cluster.
+// TestFullDisk checks that a node with a full disk rejects writes but serves reads, and accepts writes again once space
+// is freed. It must not lose acknowledged writes or its cluster membership.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if out, err := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "x", t.TempDir()).CombinedOutput(); err != nil {
-		t.Skipf("this machine lets nobody mount a disk: %v: %s", err, out)
+		t.Skipf("cannot mount a tmpfs on this machine: %v: %s", err, out)
 	}
 	c := newCluster(t, 1)
 	n := c.nodes[0]
@@ -47,7 +47,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	if set == 2000 || set < 100 {
-		t.Fatalf("%d writes of 100 KB were taken on a disk of 96 MB", set)
+		t.Fatalf("a 96 MB disk accepted %d writes of 100 KB", set)
 	}
 	for i := range set {
 		if got, err := client.Get(t.Context(), fmt.Sprint("key", i)).Result(); err != nil || got != value {
@@ -55,24 +55,24 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	if err := client.Set(t.Context(), "key", 1, 0).Err(); !redis.HasErrorPrefix(err, "MISCONF") {
-		t.Errorf("a write on a full disk: %v", err)
+		t.Errorf("write to a full disk: got %v, want MISCONF", err)
 	}
 	time.Sleep(3 * time.Second) // longer than a lease
 	if err := client.Get(t.Context(), "key0").Err(); err != nil {
-		t.Errorf("the cluster does not go on: %v", err)
+		t.Errorf("read with a full disk: %v", err)
 	}
 	if err := os.Remove(filepath.Join(fmt.Sprintf("/proc/%d/root", n.cmd.Process.Pid), n.dir, "filler")); errors.Is(err, os.ErrPermission) {
-		t.Skip("this machine does not let the test see the node's disk")
+		t.Skip("cannot access the node's file system on this machine")
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	c.await("writes to be taken", func() string {
+	c.await("writes to be accepted", func() string {
 		if err := client.Set(t.Context(), "key", 1, 0).Err(); err != nil {
 			return err.Error()
 		}
 		return ""
 	})
 	if got := n.mustDo("DBSIZE"); got != fmt.Sprint(set+1) {
-		t.Errorf("%s keys of %d", got, set+1)
+		t.Errorf("DBSIZE is %s, want %d", got, set+1)
 	}
 }

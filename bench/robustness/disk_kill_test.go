@@ -16,7 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// account writes what only grows, on nodes that are killed, and remembers what was acknowledged.
+// A durabilityWorkload makes monotonic writes while nodes are killed, and records which of them were acknowledged.
 type durabilityWorkload struct {
 	t       *testing.T
 	c       *cluster
@@ -25,15 +25,16 @@ type durabilityWorkload struct {
 	done    chan struct{}
 }
 
-// accountWriter has keys of its own. Each step adds 1 to a counter, appends to a list, and sets two keys to one value.
+// A durabilityWriter writes its own keys. Each step increments a counter, appends to a list, and sets two keys to the
+// same value.
 type durabilityWriter struct {
 	id           int
 	client       *redis.Client
-	next         int          // number of the next step
+	next         int          // number of the latest step
 	ackedIncrs   int          // acknowledged increments
-	unknownIncrs int          // increments that may have been made
-	appended     []string     // what was asked for, in order
-	ackedAppends map[int]bool // indexes in appended that were acknowledged
+	unknownIncrs int          // increments with an unknown outcome
+	appended     []string     // elements that may have been appended, in order
+	ackedAppends map[int]bool // indexes of the acknowledged elements in appended
 	ackedPair    int          // the last acknowledged value of the pair
 }
 
@@ -47,7 +48,7 @@ func newDurabilityWorkload(t *testing.T, c *cluster) *durabilityWorkload {
 	return l
 }
 
-// begin starts the writers, which go on until end.
+// start starts the writers, which run until stop is called.
 func (l *durabilityWorkload) start() {
 	l.done = make(chan struct{})
 	for _, w := range l.writers {
@@ -69,7 +70,7 @@ func (l *durabilityWorkload) stop() {
 	l.wg.Wait()
 }
 
-// keys are on any shards.
+// key returns the name of one of the writer's keys, which may be on any shard.
 func (w *durabilityWriter) key(kind string) string { return fmt.Sprint(kind, w.id) }
 
 func (w *durabilityWriter) step(t *testing.T) {
@@ -96,23 +97,23 @@ func (w *durabilityWriter) step(t *testing.T) {
 		w.ackedPair = w.next
 	}
 	if both, err := w.client.MGet(ctx, w.key("one"), w.key("other")).Result(); err == nil && both[0] != both[1] {
-		t.Errorf("half an MSET: %v", both)
+		t.Errorf("partially applied MSET: %v", both)
 	}
 }
 
-// notDone tells whether a command was certainly not carried out.
+// notExecuted reports whether err guarantees that the command was not executed.
 func notExecuted(err error) bool {
 	var e redis.Error
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &e) && !strings.HasPrefix(e.Error(), "UNKNOWN")
 }
 
-// check compares what the nodes have with what they have acknowledged.
+// check compares the stored data with the acknowledged writes.
 func (l *durabilityWorkload) check() {
 	l.t.Helper()
 	for _, w := range l.writers {
 		ctx, from := l.t.Context(), l.c.nodes[(w.id+1)%len(l.c.nodes)].client(1)
 		if n, _ := from.Get(ctx, w.key("counter")).Int(); n < w.ackedIncrs || n > w.ackedIncrs+w.unknownIncrs {
-			l.t.Errorf("%s is %d: %d increments were acknowledged, and %d may have been made", w.key("counter"), n, w.ackedIncrs, w.unknownIncrs)
+			l.t.Errorf("%s is %d, but %d increments were acknowledged and %d have an unknown outcome", w.key("counter"), n, w.ackedIncrs, w.unknownIncrs)
 		}
 		list, err := from.LRange(ctx, w.key("list"), 0, -1).Result()
 		if err != nil {
@@ -122,24 +123,24 @@ func (l *durabilityWorkload) check() {
 			if at < len(list) && list[at] == w.appended[i] {
 				at++
 			} else if w.ackedAppends[i] {
-				l.t.Errorf("%s has no %s, which was acknowledged", w.key("list"), w.appended[i])
+				l.t.Errorf("%s is missing the acknowledged element %s", w.key("list"), w.appended[i])
 				break
 			}
 			if i == len(w.appended)-1 && at != len(list) {
-				l.t.Errorf("%s has %d elements too many", w.key("list"), len(list)-at)
+				l.t.Errorf("%s has %d unexpected elements", w.key("list"), len(list)-at)
 			}
 		}
 		both, err := from.MGet(ctx, w.key("one"), w.key("other")).Result()
 		if err != nil || both[0] != both[1] {
-			l.t.Errorf("an MSET has left %v, %v", both, err)
+			l.t.Errorf("partially applied MSET: %v, %v", both, err)
 		} else if n, _ := strconv.Atoi(fmt.Sprint(both[0])); n < w.ackedPair {
-			l.t.Errorf("%d was acknowledged as a pair, and it is %d", w.ackedPair, n)
+			l.t.Errorf("MSET of %d was acknowledged, but the keys hold %d", w.ackedPair, n)
 		}
 	}
 }
 
-// TestKilledNodesKeepWhatTheyAcknowledged: nodes with disks are killed at any moment under load, also while they make
-// checkpoints, and started again.
+// TestKilledNodesKeepAcknowledgedWrites kills and restarts persistent nodes at random times under load, including
+// during checkpoints.
 func TestKilledNodesKeepAcknowledgedWrites(t *testing.T) {
 	for _, c := range []struct{ nodes, rounds int }{{1, 5}, {3, 4}} {
 		t.Run(fmt.Sprint(c.nodes, " nodes"), func(t *testing.T) {
@@ -163,7 +164,7 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 		time.Sleep(200*time.Millisecond + rand.N(500*time.Millisecond))
 		victims := slices.Clone(c.nodes)
 		rand.Shuffle(len(victims), func(i, k int) { victims[i], victims[k] = victims[k], victims[i] })
-		if round%2 == 1 { // else all at once
+		if round%2 == 1 { // even rounds kill all nodes
 			victims = victims[:1]
 		}
 		for _, n := range victims {
@@ -176,11 +177,11 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 	}
 }
 
-// report logs how much was written.
+// report logs the number of writes.
 func (l *durabilityWorkload) report() {
 	acked, unknown := 0, 0
 	for _, w := range l.writers {
 		acked, unknown = acked+w.ackedIncrs+len(w.ackedAppends), unknown+w.unknownIncrs+len(w.appended)-len(w.ackedAppends)
 	}
-	l.t.Logf("%d increments and pushes were acknowledged; the outcome of %d was unknown", acked, unknown)
+	l.t.Logf("%d increments and pushes were acknowledged; %d had an unknown outcome", acked, unknown)
 }

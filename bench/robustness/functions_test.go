@@ -12,20 +12,20 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// constantLibrary has one function of the same name, which returns n.
+// constantLibrary returns a library with one function of the same name, which returns n.
 func constantLibrary(name string, n int) string {
 	return fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return %d end)", name, n)
 }
 
-// TestFunctionsOfACluster: libraries are the whole cluster's. Then functions, scripts with computed keys, transactions and
-// blocking pops have the history of one Redis while a node is killed and another one joins.
+// TestClusterFunctions checks that libraries are shared by the whole cluster. It then checks that functions, scripts
+// with computed keys, transactions and blocking pops stay linearizable while one node is killed and another joins.
 func TestClusterFunctions(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 3)
 	for i := range 12 {
 		c.nodes[i%3].mustDo("FUNCTION", "LOAD", "REPLACE", constantLibrary("f", i))
 		if got := c.nodes[(i+1)%3].mustDo("FCALL", "f", "0"); got != strconv.Itoa(i) {
-			t.Errorf("another node runs version %s after %d was loaded", got, i)
+			t.Errorf("another node ran version %s after version %d was loaded", got, i)
 		}
 	}
 	checkConcurrentFunctionLoads(t, c)
@@ -39,18 +39,18 @@ func TestClusterFunctions(t *testing.T) {
 	late := c.addNode()
 	c.start(late)
 	if got := late.mustDo("FUNCTION", "DUMP"); got != others[0].mustDo("FUNCTION", "DUMP") {
-		t.Errorf("a node that has joined has %q", got)
+		t.Errorf("FUNCTION DUMP on the new node returned %q", got)
 	}
 	c.start(victim)
 	c.awaitBalanced(c.nodes...)
 	q.check(t)
 	if got := late.mustDo("FCALL", "f", "0"); got != "11" {
-		t.Errorf("a node that has joined answers %s", got)
+		t.Errorf("FCALL on the new node returned %s", got)
 	}
 }
 
-// loadAtOnce: of changes at the same time none is lost, and one of those wins that exclude each other. Clients of a Redis
-// Cluster send theirs to all nodes.
+// checkConcurrentFunctionLoads checks that concurrent loads are not lost and that exactly one of several conflicting
+// loads succeeds. Cluster-mode clients send the same load to every node.
 func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	ctx, won := testContext(t), make(chan int, len(c.nodes))
 	var wg sync.WaitGroup
@@ -69,14 +69,14 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 		})
 	}
 	if wg.Wait(); len(won) != 1 || c.nodes[0].mustDo("FCALL", "rival", "0") != strconv.Itoa(<-won) {
-		t.Error("not exactly one of the rivals has won")
+		t.Error("expected exactly one of the conflicting loads to succeed")
 	}
 	if got := infoField(t, c.nodes[0].addr(), "number_of_libraries"); got != "6" {
-		t.Errorf("%s libraries", got)
+		t.Errorf("got %s libraries, want 6", got)
 	}
 }
 
-// killElsewhere: one node shows and ends a function that runs at another.
+// checkRemoteFunctionKill checks that a function running on one node can be inspected and killed from other nodes.
 func checkRemoteFunctionKill(t *testing.T, c *cluster) {
 	c.nodes[0].mustDo("FUNCTION", "LOAD", "#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
 	ended := make(chan string, 1)
@@ -84,17 +84,18 @@ func checkRemoteFunctionKill(t *testing.T, c *cluster) {
 		v, err := c.nodes[0].do("FCALL", "spin", "0")
 		ended <- fmt.Sprint(v.Format(), err)
 	}()
-	eventually(t, "the function in another node's FUNCTION STATS", func() bool {
+	eventually(t, "the function to appear in another node's FUNCTION STATS", func() bool {
 		v, _ := c.nodes[1].do("FUNCTION", "STATS")
 		return strings.Contains(v.Format(), "spin")
 	})
 	c.nodes[2].mustDo("FUNCTION", "KILL")
 	if got := <-ended; !strings.Contains(got, "killed by user") {
-		t.Errorf("the function ends with %s", got)
+		t.Errorf("the killed function returned %s", got)
 	}
 }
 
-// TestScriptFlagsOnAReplica: while its master is away, a node refuses the scripts that a redis-server refuses.
+// TestScriptFlagsOnAReplica checks that a node with an unreachable upstream server rejects the same scripts as a
+// redis-server replica.
 func TestScriptFlagsOnAReplica(t *testing.T) {
 	t.Parallel()
 	troupeConn, redisConn := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)

@@ -2,16 +2,15 @@ package robustness
 
 import "strconv"
 
-// home is the type that each key of a history mostly has: commands meet values
-// that they can use, and now and then one that they cannot.
+// keysByType lists the keys that usually hold each type. Commands therefore mostly find the right type, and
+// occasionally the wrong one.
 var keysByType = map[byte][]int{stringType: {0, 1}, listType: {2, 3}, setType: {4, 5}}
 
-// grammar is the commands of histories. A command is drawn as often as it is
-// listed.
+// commandGrammar lists the commands used in histories. Listing a command more than once makes it more likely.
 var commandGrammar = []struct {
 	name  string
-	types byte   // whose keys it takes
-	keys  [2]int // least and most
+	types byte   // type of the keys
+	keys  [2]int // minimum and maximum number of keys
 	args  func(c *historyClient, keys int) []string
 }{
 	{"GET", stringType, [2]int{1, 1}, noArgs},
@@ -57,8 +56,7 @@ func oneValue(c *historyClient, _ int) []string { return newValues(c, 1) }
 
 func randomDigit(c *historyClient, _ int) []string { return []string{strconv.Itoa(1 + c.rand.IntN(9))} }
 
-// newValues are integers that no other client sets, so that a reply tells whose
-// write it saw.
+// newValues returns integers that are unique to this client, so that a reply identifies the write that it observed.
 func newValues(c *historyClient, keys int) []string {
 	args := make([]string, keys)
 	for i := range args {
@@ -98,7 +96,7 @@ func (c *historyClient) commands(n int) []command {
 
 func (c *historyClient) randomKeys(n int) []int { return c.rand.Perm(historyKeys)[:n] }
 
-// operation draws one that stands by itself.
+// operation generates a random operation that does not use WATCH.
 func (c *historyClient) operation() operation {
 	o := operation{client: c.id}
 	switch c.rand.IntN(12) {

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestGoRedis uses go-redis as programs do, in both protocols.
+// TestGoRedis exercises typical uses of go-redis in both protocols.
 func TestGoRedis(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		for _, protocol := range []int{2, 3} {
@@ -40,7 +40,7 @@ func checkGoRedis(t *testing.T, addr string, protocol int) {
 	}
 }
 
-// equal fails the test unless got is want and err is nil.
+// expectEqual returns a function that fails the test unless got equals want and err is nil.
 func expectEqual[T any](t *testing.T, what string, want T) func(got T, err error) {
 	t.Helper()
 	return func(got T, err error) {
@@ -55,7 +55,7 @@ func goRedisTypes(t *testing.T, c *redis.Client) {
 	ctx := testContext(t)
 	expectEqual(t, "set", "OK")(c.Set(ctx, "types:s", "v", 0).Result())
 	if err := c.Get(ctx, "types:none").Err(); !errors.Is(err, redis.Nil) {
-		t.Errorf("get of nothing: %v", err)
+		t.Errorf("get of a missing key: %v", err)
 	}
 	expectEqual(t, "mset", "OK")(c.MSet(ctx, "types:1", "a", "types:2", "b").Result())
 	expectEqual(t, "mget", []any{"a", nil, "b"})(c.MGet(ctx, "types:1", "types:none", "types:2").Result())
@@ -105,7 +105,7 @@ func goRedisPipeline(t *testing.T, c *redis.Client) {
 		for i := range n {
 			p.Set(ctx, "pipe:"+strconv.Itoa(i), i, 0)
 			p.Get(ctx, "pipe:"+strconv.Itoa(i))
-			p.HGet(ctx, "pipe:"+strconv.Itoa(i), "f") // an error in the middle
+			p.HGet(ctx, "pipe:"+strconv.Itoa(i), "f") // an error in the middle of the pipeline
 		}
 		return nil
 	})
@@ -138,8 +138,8 @@ func goRedisTx(t *testing.T, c *redis.Client) {
 	}
 }
 
-// goRedisWatch moves money between accounts of different shards, as the WATCH
-// loop of the manual does; none may be made or lost.
+// goRedisWatch transfers money between accounts on different shards with the standard WATCH retry loop, and checks that
+// the total is unchanged.
 func goRedisWatch(t *testing.T, c *redis.Client) {
 	const clients, perWorker, start = 6, 10, 1000
 	ctx := testContext(t)
@@ -168,7 +168,7 @@ func goRedisWatch(t *testing.T, c *redis.Client) {
 		total += balance
 	}
 	if want := len(accounts) * start; total != want {
-		t.Errorf("the accounts hold %d together, not %d", total, want)
+		t.Errorf("the accounts total %d, want %d", total, want)
 	}
 }
 
@@ -251,7 +251,7 @@ func goRedisScan(t *testing.T, c *redis.Client) {
 	}
 	for what, it := range map[string]struct {
 		*redis.ScanIterator
-		stride int // values an element
+		stride int // values per element
 	}{
 		"SCAN":  {c.Scan(ctx, 0, "scan:*", 10).Iterator(), 1},
 		"TYPE":  {c.ScanType(ctx, 0, "scan:*", 100, "string").Iterator(), 1},
@@ -267,7 +267,7 @@ func goRedisScan(t *testing.T, c *redis.Client) {
 		}
 		slices.Sort(got)
 		if got = slices.Compact(got); it.Err() != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: %d of %d names, %v", what, len(got), n, it.Err())
+			t.Errorf("%s: got %d of %d names: %v", what, len(got), n, it.Err())
 		}
 	}
 }
@@ -288,6 +288,6 @@ func goRedisScript(t *testing.T, c *redis.Client) {
 	expectEqual(t, "exists", []bool{true})(script.Exists(ctx, c).Result())
 	expectEqual[any](t, "computed keys", "15")(c.Eval(ctx, `return redis.call('GET', ARGV[1])`, nil, keys[0]).Result())
 	if err := c.Eval(ctx, `return redis.call('LPUSH', KEYS[1], 1)`, keys[:1]).Err(); err == nil {
-		t.Error("an error in a script is lost")
+		t.Error("an error in a script was not returned")
 	}
 }

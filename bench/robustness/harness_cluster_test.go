@@ -27,51 +27,50 @@ import (
 )
 
 const (
-	// patience is how long a cluster may take for what it does by itself. It is far
-	// above what it needs on a loaded machine.
+	// clusterTimeout is how long a cluster may take to converge. It is generous, even for a loaded machine.
 	clusterTimeout = 2 * waitTimeout
-	// lookEvery is how often a test looks whether that has come.
+	// pollInterval is how often a test checks for convergence.
 	pollInterval = 20 * time.Millisecond
 )
 
-// cluster is nodes that are processes of their own. They find each other by
-// addresses that no other test knows.
+// A cluster is a set of node processes. They discover each other through addresses that no other test uses.
 type cluster struct {
 	t           *testing.T
 	name        string
-	flags       []string // of every node
+	flags       []string // passed to every node
 	pass        string
-	assignAddrs func(n *node) // gives a node its addresses, before it is started first
+	assignAddrs func(n *node) // assigns a node's addresses before its first start
 	nodes       []*node
-	seeds       []string // gossip addresses of the nodes that found the cluster
-	// losesData is set by tests that exceed the guarantees on purpose. In any other test, a report of lost data fails it.
+	seeds       []string // gossip addresses of the nodes that bootstrap the cluster
+	// losesData is set by tests that deliberately exceed the cluster's fault tolerance. Any other test fails if a node
+	// reports data loss.
 	losesData bool
 }
 
-// node is one node of a cluster, and the process that it is now.
+// A node is one member of a test cluster, together with its current process.
 type node struct {
 	*process
 	c               *cluster
 	name            string
 	host            string
 	port            int
-	clusterModePort int // the port of a Redis Cluster
+	clusterModePort int
 	consolePort     int
 	gossipPort      int
 	actorPort       int
 	peerPort        int
 	dir             string
-	bootstraps      bool                   // a cluster, with the others that do
-	pass            string                 // that it is started with, "": the cluster's
-	noPass          bool                   // it is started without one
-	build           func() (string, error) // returns the program of another version, nil: it is of this one
-	witness         bool                   // it keeps no keys
-	wrap            func(*exec.Cmd)        // changes how the process is started
-	onStart         func(n *node)          // is called once it runs
+	bootstraps      bool                   // the node is one of those that bootstrap the cluster
+	pass            string                 // password to start with; defaults to the cluster's
+	noPass          bool                   // start without a password
+	build           func() (string, error) // builds a different version; nil uses the current one
+	witness         bool                   // the node stores no keys
+	wrap            func(*exec.Cmd)        // modifies the command before it is started
+	onStart         func(n *node)          // called after the process has started
 }
 
-// TestMain runs more tests at a time than there are processors: tests of clusters
-// wait more than they work.
+// TestMain raises the test parallelism on machines with few processors, because cluster tests spend most of their time
+// waiting.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	const minParallel = 3
@@ -80,12 +79,12 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	if npmDir.path != "" {
-		_ = os.RemoveAll(npmDir.path) // a temporary one
+		_ = os.RemoveAll(npmDir.path)
 	}
 	os.Exit(code)
 }
 
-// newCluster makes a cluster of n nodes that are not started yet.
+// newCluster returns a cluster of n nodes without starting them.
 func newCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, name: fmt.Sprintf("%.30s-%x", strings.ReplaceAll(t.Name(), "/", "-"), rand.Uint64()), flags: flags}
@@ -98,7 +97,7 @@ func newCluster(t *testing.T, n int, flags ...string) *cluster {
 	return c
 }
 
-// startCluster starts a cluster of n nodes and waits until the shards are spread.
+// startCluster starts a cluster of n nodes and waits until the shards are balanced.
 func startCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, n, flags...)
@@ -107,7 +106,7 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 	return c
 }
 
-// add makes one more node.
+// addNode adds a node without starting it.
 func (c *cluster) addNode() *node {
 	c.t.Helper()
 	p := freePorts(c.t, 6)
@@ -119,7 +118,7 @@ func (c *cluster) addNode() *node {
 	return n
 }
 
-// start starts nodes at the same time.
+// start starts nodes concurrently and waits until all of them are serving.
 func (c *cluster) start(nodes ...*node) {
 	c.t.Helper()
 	for _, n := range nodes {
@@ -151,7 +150,7 @@ func (n *node) args() []string {
 	return append(args, n.c.flags...)
 }
 
-// start starts the node's process, and does not wait for it.
+// start starts the node's process without waiting for it to be ready.
 func (n *node) start() {
 	n.c.t.Helper()
 	build := target.Build
@@ -172,7 +171,7 @@ func (n *node) start() {
 	}
 }
 
-// begin starts a process that is killed with the test at the latest.
+// startProcess starts cmd and kills it when the test ends, if it is still running.
 func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{cmd: cmd, done: make(chan struct{})}
@@ -183,10 +182,10 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	}
 	if len(cmd.Args) > 1 {
 		cmd.Env = append(cmd.Env, target.NodeEnv(slices.Contains(cmd.Args, "--isolated"))...)
-	} else { // A plain `troupe` runs in a network namespace, and takes its default ports.
+	} else { // A troupe without arguments runs in a network namespace and uses its default ports.
 		cmd.Env = append(cmd.Env, "TROUPE_CLUSTER_SECRET="+target.ClusterSecret)
 	}
-	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // two event loops, on any machine
+	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // two event loops on any machine
 	cmd.Stdout, cmd.Stderr = &p.stdout, &p.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -206,10 +205,10 @@ func (n *node) awaitStart() {
 	n.c.t.Helper()
 	n.c.await(n.name+" serves", func() string {
 		if n.exited() {
-			n.c.t.Fatalf("%s has ended:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
+			n.c.t.Fatalf("%s exited:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 		}
-		if !strings.Contains(n.stdout.String(), "listens on ") {
-			return "it has not said so"
+		if !strings.Contains(n.stdout.String(), "is listening on ") {
+			return "no listen address printed yet"
 		}
 		return ""
 	})
@@ -230,13 +229,13 @@ func (n *node) clusterModeAddr() string {
 }
 func (n *node) gossipAddr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.gossipPort)) }
 
-// kill is kill -9.
+// kill sends SIGKILL and waits for the process to exit.
 func (n *node) kill() {
 	_ = n.cmd.Process.Kill()
 	<-n.done
 }
 
-// signal sends the node a signal.
+// signal sends s to the node's process.
 func (n *node) signal(s syscall.Signal) {
 	n.c.t.Helper()
 	if err := n.cmd.Process.Signal(s); err != nil {
@@ -244,21 +243,22 @@ func (n *node) signal(s syscall.Signal) {
 	}
 }
 
-// terminate is kill, and what the node does then by itself.
+// terminate sends SIGTERM and waits for a clean exit.
 func (n *node) terminate() {
 	n.c.t.Helper()
 	n.signal(syscall.SIGTERM)
 	select {
 	case <-n.done:
 	case <-time.After(clusterTimeout):
-		n.c.t.Fatalf("%s has not ended after SIGTERM; it wrote:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
+		n.c.t.Fatalf("%s did not exit after SIGTERM; output:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 	}
 	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-		n.c.t.Errorf("%s ended with %d after SIGTERM", n.name, code)
+		n.c.t.Errorf("%s exited with %d after SIGTERM", n.name, code)
 	}
 }
 
-// await waits for what must come; look returns what is not so yet.
+// await polls check until it returns "". Any other result explains why the condition does not hold yet, and is reported
+// on timeout.
 func (c *cluster) await(what string, check func() string) {
 	c.t.Helper()
 	for end := time.Now().Add(clusterTimeout); ; time.Sleep(pollInterval) {
@@ -267,17 +267,17 @@ func (c *cluster) await(what string, check func() string) {
 			return
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("never came: %s: %s", what, reason)
+			c.t.Fatalf("timed out waiting for %s: %s", what, reason)
 		}
 	}
 }
 
-// ask sends one command on a connection of its own.
+// do sends one command on a new connection.
 func (n *node) do(args ...string) (client.Value, error) {
 	return doWithPassword(n, n.c.pass, args...)
 }
 
-// order is ask for what must not be refused.
+// mustDo is like do, but fails the test on any error and returns the text of the reply.
 func (n *node) mustDo(args ...string) string {
 	n.c.t.Helper()
 	v, err := n.do(args...)
@@ -287,7 +287,7 @@ func (n *node) mustDo(args ...string) string {
 	return string(v.Text)
 }
 
-// status is how the cluster is, as this node sees it.
+// status returns the node's view of the cluster.
 func (n *node) status() (*session.ClusterStatus, error) {
 	v, err := n.do("TROUPE", "STATUS")
 	if err == nil && v.Kind == client.Error {
@@ -300,7 +300,7 @@ func (n *node) status() (*session.ClusterStatus, error) {
 	return st, err
 }
 
-// view is status where there must be one.
+// mustStatus is like status, but fails the test on an error.
 func (n *node) mustStatus() *session.ClusterStatus {
 	n.c.t.Helper()
 	st, err := n.status()
@@ -310,12 +310,12 @@ func (n *node) mustStatus() *session.ClusterStatus {
 	return st
 }
 
-// settle waits until all of these nodes see themselves, nobody else, the shards evenly on
-// them, and as many voters as they can have: then one of three may end, however it does.
+// awaitBalanced waits until each of nodes reports exactly these nodes as members, an even distribution of shards, and
+// the maximum number of voters. A three-node cluster can then tolerate any single failure.
 func (c *cluster) awaitBalanced(nodes ...*node) {
 	c.t.Helper()
 	for _, n := range nodes {
-		c.await("a settled cluster at "+n.name, func() string {
+		c.await("a balanced cluster at "+n.name, func() string {
 			st, err := n.status()
 			if err != nil {
 				return err.Error()
@@ -327,10 +327,10 @@ func (c *cluster) awaitBalanced(nodes ...*node) {
 
 func imbalance(st *session.ClusterStatus, nodes []*node) string {
 	if len(st.Nodes) != len(nodes) || st.Leader == 0 {
-		return fmt.Sprintf("%d nodes, led by %d", len(st.Nodes), st.Leader)
+		return fmt.Sprintf("%d nodes, leader %d", len(st.Nodes), st.Leader)
 	}
 	if maxVoters := (len(nodes)+1)/2*2 - 1; len(st.Voters) != min(maxVoters, catalog.MaxVoters) {
-		return fmt.Sprintf("%d vote", len(st.Voters))
+		return fmt.Sprintf("%d voters", len(st.Voters))
 	}
 	dataNodes := 0
 	for _, n := range nodes {
@@ -355,7 +355,7 @@ func imbalance(st *session.ClusterStatus, nodes []*node) string {
 	return ""
 }
 
-// memberOf returns a node of a status by its name, nil if it is not there.
+// memberOf returns the node with the given name in st, or nil if there is none.
 func memberOf(st *session.ClusterStatus, name string) *session.NodeStatus {
 	for i := range st.Nodes {
 		if st.Nodes[i].Name == name {
@@ -365,7 +365,7 @@ func memberOf(st *session.ClusterStatus, name string) *session.NodeStatus {
 	return nil
 }
 
-// client is a client of the node that sends no command twice.
+// client returns a client for the node with retries disabled.
 func (n *node) client(connections int) *redis.Client {
 	c := redis.NewClient(&redis.Options{
 		Addr: n.addr(), Password: n.c.pass, PoolSize: connections, MaxRetries: -1, DialerRetries: 1,
@@ -375,7 +375,7 @@ func (n *node) client(connections int) *redis.Client {
 	return c
 }
 
-// end looks for what no node may have written or caught, and ends them all.
+// checkAndStop kills all nodes, and fails the test if any of them panicked or logged an error.
 func (c *cluster) checkAndStop() {
 	for _, n := range c.nodes {
 		if n.process == nil {
@@ -384,16 +384,16 @@ func (c *cluster) checkAndStop() {
 		if !n.exited() {
 			_ = n.cmd.Process.Signal(syscall.SIGCONT)
 			if caught := infoField(c.t, n.addr(), "troupe_recovered_panics"); c.pass == "" && caught != "0" {
-				c.t.Errorf("%s caught %s panics", n.name, caught)
+				c.t.Errorf("%s recovered from %s panics", n.name, caught)
 			}
 		}
 		n.kill()
 		out := n.stderr.String()
 		if c.losesData {
-			out = strings.ReplaceAll(out, `level=ERROR msg="data was lost"`, "")
+			out = strings.ReplaceAll(out, `level=ERROR msg="data lost"`, "")
 		}
 		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") || strings.Contains(out, "fatal error") {
-			c.t.Errorf("%s wrote what it must not", n.name)
+			c.t.Errorf("%s logged a panic or error", n.name)
 		}
 		if c.t.Failed() {
 			c.t.Logf("%s (%v) wrote:\n%s%s", n.name, n.cmd.Args, n.stdout.String(), tail(n.stderr.String()))

@@ -20,10 +20,9 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// inquest is one history of clients that go on while nodes fail. Its keys lie on
-// nodes that the test chooses. What a client asked has one of three outcomes: a reply;
-// a refusal, which must mean that nothing was done; or none that is known, and then
-// it may take effect at any time, or never.
+// A faultHistory records the operations of clients that keep running while nodes fail. The test chooses which node
+// holds each key. An operation has one of three outcomes: it gets a reply; it is rejected, which must mean that it had
+// no effect; or its outcome is unknown, in which case it may take effect at any later time or never.
 type faultHistory struct {
 	c       *cluster
 	keys    [historyKeys]string
@@ -36,23 +35,23 @@ type faultHistory struct {
 	history  []porcupine.Operation
 	rejected int
 	unknown  int
-	slow     []string // what took longer than is promised
+	slow     []string // operations that exceeded maxReplyLatency
 	slowest  time.Duration
-	paused   *node // whose clients wait as long as it does
+	paused   *node // clients of this node are exempt from the latency limit
 }
 
-// witness is one of the clients. It asks the node via, as long as that runs.
+// A faultClient is one client of a faultHistory. It sends operations to the node via until its connection fails.
 type faultClient struct {
 	*faultHistory
 	id         int
 	via        *node
-	fallbacks  []*node // that it asks when via has gone
+	fallbacks  []*node // nodes to switch to when via fails
 	client     *redis.Client
 	rand       *rand.Rand
 	valueCount int
 }
 
-// deed is what a history is made of: an operation, or the loss of keys.
+// A historyEvent is an entry in a faultHistory: either an operation or the loss of keys.
 type historyEvent struct {
 	operation
 	lost []int
@@ -60,17 +59,17 @@ type historyEvent struct {
 
 func (d historyEvent) String() string {
 	if d.lost != nil {
-		return fmt.Sprintf("the keys %v are lost", d.lost)
+		return fmt.Sprintf("keys %v are lost", d.lost)
 	}
 	return d.operation.String()
 }
 
-// reads tells whether a deed changes nothing.
+// isReadOnly reports whether the event leaves the state unchanged.
 func (d historyEvent) isReadOnly() bool {
 	return d.lost == nil && !slices.ContainsFunc(d.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
 }
 
-// faultModel is model for histories of witnesses.
+// faultModel extends model with lost keys, unknown outcomes and BLPOP.
 var faultModel = porcupine.Model{
 	Init: func() any { return state{} },
 	Step: func(s, input, output any) (bool, any) {
@@ -91,8 +90,8 @@ var faultModel = porcupine.Model{
 	DescribeState:     func(s any) string { return s.(state).String() },
 }
 
-// blpop takes from the list that the reply names. One that is pending is taken to
-// have got the first there is.
+// blpop pops from the list named in the reply, and reports whether the reply is legal. A pending BLPOP is assumed to
+// have popped from the first non-empty list.
 func (s *state) blpop(c command, reply string) bool {
 	for _, k := range c.keys {
 		list := elements(s.values[k])
@@ -107,7 +106,7 @@ func (s *state) blpop(c command, reply string) bool {
 	return reply == pending || reply == null && !slices.ContainsFunc(c.keys, func(k int) bool { return s.values[k] != "" })
 }
 
-// The types of an inquest's keys: 0, 1, 4, 5 are strings, 2 and 3 lists.
+// In a faultHistory, keys 0, 1, 4 and 5 are strings, and keys 2 and 3 are lists.
 var (
 	stringKeys = []int{0, 1, 4, 5}
 	listKeys   = []int{2, 3}
@@ -118,7 +117,7 @@ const (
 	blockTimeout     = "0.05" // seconds
 )
 
-// startInquest lets clients loose on nodes; homes says on which node each key lies.
+// startFaultHistory starts clients that connect to endpoints. Key i is placed on the node placement[i].
 func startFaultHistory(c *cluster, seed uint64, placement [historyKeys]*node, endpoints ...*node) *faultHistory {
 	c.t.Helper()
 	endpoints[0].mustDo("FUNCTION", "LOAD", "REPLACE", historyLibrary)
@@ -195,7 +194,7 @@ func (q *faultHistory) record(d historyEvent, reply string, call, end time.Durat
 		q.rejected++
 		return
 	case reply == pending && d.isReadOnly():
-		return // tells nothing
+		return // a read without a reply constrains nothing
 	case reply == pending:
 		q.unknown++
 		end = time.Duration(never)
@@ -203,12 +202,12 @@ func (q *faultHistory) record(d historyEvent, reply string, call, end time.Durat
 	q.history = append(q.history, porcupine.Operation{ClientId: d.client, Input: d, Call: int64(call), Output: reply, Return: int64(end)})
 }
 
-// lose notes that keys have been lost at some moment between two.
+// recordLoss records that keys were lost at some point between since and now.
 func (q *faultHistory) recordLoss(since time.Time, keys ...int) {
 	q.record(historyEvent{operation: operation{client: 0}, lost: keys}, "", since.Sub(q.start), time.Since(q.start))
 }
 
-// operation draws what the client asks next.
+// operation generates the client's next operation.
 func (w *faultClient) operation() operation {
 	o := operation{client: w.id, commands: []command{w.command()}}
 	if w.rand.IntN(4) == 0 {
@@ -262,7 +261,7 @@ func (w *faultClient) command() command {
 	}
 }
 
-// perform asks, and tells whether there still is a connection.
+// perform runs an operation. It returns the reply and whether the connection is still open.
 func (w *faultClient) perform(o operation) (reply string, connected bool) {
 	ctx := context.Background()
 	h := &historyClient{ctx: ctx, keys: w.keys[:]}
@@ -296,8 +295,7 @@ func (w *faultClient) perform(o operation) (reply string, connected bool) {
 	return array(replies), true
 }
 
-// executed tells whether EXEC has answered with the replies of commands; its own
-// failure is that of all of them.
+// executed reports whether EXEC returned per-command replies. If EXEC itself fails, every command reports that error.
 func (w *faultClient) executed(cmds []*redis.Cmd) bool {
 	for _, c := range cmds {
 		err := c.Err()
@@ -318,7 +316,7 @@ func isFailure(text string) bool {
 	return false
 }
 
-// outcome writes a reply in the form of the model.
+// outcome converts a reply or error to the model's format, and reports whether the connection is still open.
 func (w *faultClient) outcome(h *historyClient, c command, v any, err error) (reply string, connected bool) {
 	var fromServer redis.Error
 	var timeout net.Error
@@ -330,19 +328,19 @@ func (w *faultClient) outcome(h *historyClient, c command, v any, err error) (re
 			return pending, true
 		}
 		if strings.Contains(err.Error(), "internal error") {
-			w.c.t.Errorf("%s answers %v with %v", w.via.name, c, err)
-			return "!CLUSTERDOWN", true // that nothing was done, the history must show
+			w.c.t.Errorf("%s replied to %v with %v", w.via.name, c, err)
+			return "!CLUSTERDOWN", true // treat it as a rejection, so the history must show no effect
 		}
 		return "!" + err.Error(), true
 	case errors.As(err, &timeout) && timeout.Timeout():
-		w.c.t.Errorf("no answer from %s within %v to %v: %v", w.via.name, waitTimeout, c, err)
+		w.c.t.Errorf("no reply from %s within %v to %v: %v", w.via.name, waitTimeout, c, err)
 	case !w.via.exited() && !errors.Is(err, io.EOF):
 		w.c.t.Logf("%s: %v: %v", w.via.name, c, err)
 	}
 	return pending, false
 }
 
-// check ends the clients, and the history must be one of one Redis.
+// check stops the clients and verifies that the history is linearizable.
 func (q *faultHistory) check(t *testing.T) {
 	t.Helper()
 	q.stop()
@@ -354,10 +352,10 @@ func (q *faultHistory) check(t *testing.T) {
 	}) {
 		result, info = porcupine.CheckOperationsVerbose(faultModel, q.history, checkerTimeout)
 	}
-	t.Logf("%d operations, %d more refused, %d of unknown outcome, the slowest took %v; decided in %v",
+	t.Logf("%d operations, %d more rejected, %d with unknown outcome; the slowest took %v; checked in %v",
 		len(q.history), q.rejected, q.unknown, q.slowest, time.Since(start))
 	if len(q.slow) > 0 {
-		t.Logf("slow, with keys %v:\n%s", q.keys, strings.Join(q.slow, "\n"))
+		t.Logf("slow operations (keys %v):\n%s", q.keys, strings.Join(q.slow, "\n"))
 	}
 	if q.slowest > replyTimeout {
 		t.Errorf("a reply took %v", q.slowest)
@@ -365,7 +363,7 @@ func (q *faultHistory) check(t *testing.T) {
 	if result == porcupine.Ok {
 		return
 	}
-	t.Errorf("the history is %s, keys %v", result, q.keys)
+	t.Errorf("linearizability check returned %s (keys %v)", result, q.keys)
 	explainFailure(t, faultModel, likely[0])
 	if *visualize != "" {
 		if err := porcupine.VisualizePath(faultModel, info, *visualize); err != nil {

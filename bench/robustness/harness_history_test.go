@@ -9,14 +9,14 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// pending is the outcome of what may take effect later, or never: its end is after
-// everything else, when nobody looks.
+// pending is the output of an operation that may take effect at any later time, or never. Its return time is after that
+// of all other operations.
 const pending = "?"
 
-// never is after everything else.
+// never is a timestamp later than all others.
 const never = int64(1<<63 - 1)
 
-// withPending is a model that knows such outcomes, too.
+// withPending extends a model to accept operations with a pending output.
 func withPending(m porcupine.Model, effect func(s state, input any) state) porcupine.Model {
 	step := m.Step
 	m.Step = func(s, input, output any) (bool, any) {
@@ -28,7 +28,7 @@ func withPending(m porcupine.Model, effect func(s state, input any) state) porcu
 	return m
 }
 
-// until is a history as it was at a moment: what had not ended yet is pending.
+// historyUntil returns h as it was at time cutoff. Operations that had not returned by then are pending.
 func historyUntil(h []porcupine.Operation, cutoff int64) (cut []porcupine.Operation) {
 	for _, o := range h {
 		if o.Call > cutoff {
@@ -42,8 +42,8 @@ func historyUntil(h []porcupine.Operation, cutoff int64) (cut []porcupine.Operat
 	return cut
 }
 
-// explain finds the reply that no order of the operations explains any more, and
-// shows what was under way then, and shortly before.
+// explainFailure finds the first reply that makes a history non-linearizable, and prints the operations that were in
+// flight at that time or shortly before.
 func explainFailure(t *testing.T, m porcupine.Model, h []porcupine.Operation) {
 	t.Helper()
 	const before = 40
@@ -53,12 +53,12 @@ func explainFailure(t *testing.T, m porcupine.Model, h []porcupine.Operation) {
 		return porcupine.CheckOperationsTimeout(m, historyUntil(h, h[i].Return), checkerTimeout/10) != porcupine.Ok
 	})
 	if first == len(h) {
-		t.Error("all beginnings of the history can be explained")
+		t.Error("every prefix of the history is linearizable")
 		return
 	}
 	shown := ""
 	for _, o := range historyUntil(h, h[first].Return)[max(0, first-before):] {
 		shown += fmt.Sprintf("%9d … %9d  %v → %v\n", o.Call/1000, o.Return/1000, o.Input, o.Output)
 	}
-	t.Errorf("reply %d cannot be explained (times in µs):\n%v → %v\nbefore it:\n%s", first, h[first].Input, h[first].Output, shown)
+	t.Errorf("reply %d is not linearizable (times in µs):\n%v → %v\npreceding operations:\n%s", first, h[first].Input, h[first].Output, shown)
 }

@@ -11,15 +11,14 @@ import (
 	"testing"
 )
 
-// insideEnv names the test that runs in a network of its own.
+// namespaceEnv names the variable that tells a child process which test it is running inside a network namespace.
 const namespaceEnv = "ROBUSTNESS_NETWORK_OF"
 
-// insideLimit is how long that may take. It may check several histories, each for as long as a busy machine needs.
+// namespaceTimeout limits such a test, which may check several histories on a busy machine.
 const namespaceTimeout = 10 * checkerTimeout
 
-// ownNetwork runs the test once more, as a process with a network of its own, where
-// nothing listens and nobody else is; and tells whether this is there. Where the
-// machine does not let it have one, it says why.
+// runInNetworkNamespace reruns the current test in a child process with its own empty network namespace. It reports
+// whether the caller is that child. If the machine does not permit namespaces, it returns the reason.
 func runInNetworkNamespace(t *testing.T, programs ...string) (inside bool, refused string) {
 	t.Helper()
 	if os.Getenv(namespaceEnv) == t.Name() {
@@ -59,7 +58,7 @@ func runInNetworkNamespace(t *testing.T, programs ...string) (inside bool, refus
 	return false, ""
 }
 
-// ip runs the program of that name; a machine that refuses cannot run the test.
+// ip runs the ip command, and skips the test if it fails.
 func ip(t *testing.T, args ...string) {
 	t.Helper()
 	runOrSkip(t, "ip", args...)
@@ -68,18 +67,18 @@ func ip(t *testing.T, args ...string) {
 func runOrSkip(t *testing.T, name string, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: this machine refuses %s %v: %v %s", name, args, err, out)
+		t.Skipf("SKIPPED: cannot run %s %v on this machine: %v %s", name, args, err, out)
 	}
 }
 
-// machines is networks of one node each, on one bridge with the test.
+// A namespaceNetwork runs each node in its own network namespace, connected to the test by a bridge.
 type namespaceNetwork struct{ t *testing.T }
 
 const bridgeAddr = "10.99.0.254"
 
 func (m namespaceNetwork) addr(i int) string { return fmt.Sprintf("10.99.0.%d", i+1) }
 
-// wireUp makes the bridge, and puts each node of the cluster on a machine.
+// newNamespaceNetwork creates the bridge and assigns a namespace to each node of c.
 func newNamespaceNetwork(t *testing.T, c *cluster) network {
 	t.Helper()
 	m := namespaceNetwork{t}
@@ -95,8 +94,8 @@ func newNamespaceNetwork(t *testing.T, c *cluster) network {
 	return m
 }
 
-// install makes a node start in a network of its own, which must be there before it
-// listens: it waits for a line.
+// install makes a node start in its own network namespace. The node waits for a line on stdin, because the namespace
+// must be configured before it listens.
 func (m namespaceNetwork) install(n *node, i int) {
 	var gate io.WriteCloser
 	n.wrap = func(cmd *exec.Cmd) {
@@ -121,13 +120,13 @@ func (m namespaceNetwork) install(n *node, i int) {
 	}
 }
 
-// on runs ip on a node's machine.
+// runIP runs the ip command in a node's namespace.
 func (m namespaceNetwork) runIP(n *node, args ...string) {
 	m.t.Helper()
 	runOrSkip(m.t, "nsenter", append([]string{"-t", strconv.Itoa(n.cmd.Process.Pid), "-n", "ip"}, args...)...)
 }
 
-// nowhere is an address of hardware that nobody has: what is sent there is lost.
+// blackholeMAC is an unused MAC address, so packets sent to it are dropped.
 const blackholeMAC = "02:00:00:00:00:99"
 
 func (m namespaceNetwork) cut(from *node, to ...*node) {

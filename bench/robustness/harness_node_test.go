@@ -20,36 +20,36 @@ import (
 )
 
 const (
-	// limit is how long anything may take before a test calls it stuck: only a
-	// defect meets it, however loaded the machine is.
+	// waitTimeout is how long a test waits before it considers an operation stuck. Only a bug should reach it, even on
+	// a heavily loaded machine.
 	waitTimeout = 30 * time.Second
 	slotCount   = 1 << 14
 )
 
-// manyLoops makes a node of four event loops on any machine, as a node has one
-// loop for two processors; so that clients meet each other inside it.
+// manyLoops gives a node four event loops on any machine, so that its clients run concurrently. A node has one loop for
+// every two processors.
 var manyLoops = []string{"GOMAXPROCS=8"}
 
-// startNode starts a node of several event loops that is stopped with the test,
-// which fails if the node then does not end cleanly or has caught a panic.
+// startNode starts a node with several event loops and stops it when the test ends. The test fails if the node does not
+// exit cleanly, has recovered from a panic, or has logged an error.
 func startNode(t testing.TB, args ...string) *target.Server {
 	t.Helper()
 	s := target.Start(t, target.Options{Args: args, Env: append(cleanEnv(), manyLoops...)})
 	t.Cleanup(func() {
 		if n := infoField(t, s.Addr, "troupe_recovered_panics"); n != "0" {
-			t.Errorf("the node caught %s panics", n)
+			t.Errorf("the node recovered from %s panics", n)
 		}
 		if err := s.Stop(); err != nil {
-			t.Errorf("the node ended with %v", err)
+			t.Errorf("the node exited with %v", err)
 		}
 		if out := s.Log(); strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") {
-			t.Errorf("the node wrote:\n%s", out)
+			t.Errorf("the node logged a panic or error:\n%s", out)
 		}
 	})
 	return s
 }
 
-// infoField returns a field of INFO, "" where there is none.
+// infoField returns the value of an INFO field, or "" if it is missing.
 func infoField(t testing.TB, addr, field string) string {
 	t.Helper()
 	c, err := client.Dial(addr, waitTimeout)
@@ -68,14 +68,13 @@ func infoField(t testing.TB, addr, field string) string {
 	return value
 }
 
-// onBoth runs a test against redis-server, which shows that the test is right,
-// and against a node.
+// onRedisAndTroupe runs a test against redis-server, which validates the test itself, and against a Troupe node.
 func onRedisAndTroupe(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis(t).Addr) })
 	t.Run("troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
 }
 
-// cleanEnv is settings that take the tester's own TROUPE_ variables away.
+// cleanEnv returns environment entries that are meant to clear the TROUPE_ variables inherited from the caller.
 func cleanEnv() []string {
 	var env []string
 	for _, e := range os.Environ() {
@@ -103,7 +102,7 @@ func dial(t testing.TB, addr string) *client.Conn {
 	return c
 }
 
-// do sends a command and returns its reply in one line.
+// do sends a command and returns its formatted reply.
 func do(t testing.TB, c *client.Conn, args ...string) string {
 	t.Helper()
 	v, err := c.Do(waitTimeout, args...)
@@ -113,7 +112,7 @@ func do(t testing.TB, c *client.Conn, args ...string) string {
 	return v.Format()
 }
 
-// keyIn returns a key with the prefix that lies in shard i of n.
+// keyInShard returns a key with the given prefix that belongs to shard i of n.
 func keyInShard(prefix string, i, n int) string {
 	for j := 0; ; j++ {
 		key := fmt.Sprintf("%s%d", prefix, j)
@@ -123,8 +122,8 @@ func keyInShard(prefix string, i, n int) string {
 	}
 }
 
-// spreadKeys returns n keys that lie on as many different shards as there are:
-// key i is in shard i*shards/n, or i mod shards where there are fewer shards.
+// spreadKeys returns n keys spread over as many shards as possible. Key i is in shard i*shards/n, or in shard i%shards
+// if there are fewer shards than keys.
 func spreadKeys(prefix string, n, shards int) []string {
 	keys := make([]string, n)
 	for i := range keys {
@@ -137,7 +136,7 @@ func spreadKeys(prefix string, n, shards int) []string {
 	return keys
 }
 
-// process is a troupe process that is started as a person would.
+// A process is a running child process with its captured output.
 type process struct {
 	cmd    *exec.Cmd
 	stdout lockedBuffer
@@ -145,7 +144,7 @@ type process struct {
 	done   chan struct{}
 }
 
-// noSave keeps a node from reading and writing a dump.rdb in the folder of these tests.
+// noSave stops a node from reading or writing dump.rdb in the package directory.
 const noSave = `TROUPE_SAVE=""`
 
 func launch(t testing.TB, env []string, args ...string) *process {
@@ -163,7 +162,7 @@ func launch(t testing.TB, env []string, args ...string) *process {
 	isolated := !slices.ContainsFunc(args, func(a string) bool { return a == "dev" || strings.HasPrefix(a, "--cluster") })
 	p.cmd.Env = append(p.cmd.Env, target.NodeEnv(isolated)...)
 	if isolated {
-		p.cmd.Env = append(p.cmd.Env, "TROUPE_ISOLATED=true") // whatever else runs on this machine
+		p.cmd.Env = append(p.cmd.Env, "TROUPE_ISOLATED=true") // do not join other nodes on this machine
 	}
 	p.cmd.Env = append(append(p.cmd.Env, noSave), env...)
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
@@ -181,27 +180,27 @@ func launch(t testing.TB, env []string, args ...string) *process {
 	return p
 }
 
-// exitCode waits for the process to end by itself.
+// exitCode waits for the process to exit and returns its exit code.
 func (p *process) exitCode(t testing.TB) int {
 	t.Helper()
 	select {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode()
 	case <-time.After(waitTimeout):
-		t.Fatalf("%v goes on running; it wrote:\n%s%s", p.cmd.Args, p.stdout.String(), p.stderr.String())
+		t.Fatalf("%v is still running; output:\n%s%s", p.cmd.Args, p.stdout.String(), p.stderr.String())
 		return 0
 	}
 }
 
-// addr waits until the process says where it listens.
+// addr waits until the process prints its listen address, and returns it.
 func (p *process) addr(t testing.TB) string {
 	t.Helper()
-	const before, after = "listens on ", " with"
+	const before, after = "is listening on ", " with"
 	var found string
-	eventually(t, "the node says where it listens", func() bool {
+	eventually(t, "the node to print its listen address", func() bool {
 		select {
 		case <-p.done:
-			t.Fatalf("%v has ended:\n%s%s", p.cmd.Args, p.stdout.String(), p.stderr.String())
+			t.Fatalf("%v exited:\n%s%s", p.cmd.Args, p.stdout.String(), p.stderr.String())
 		default:
 		}
 		_, rest, ok := strings.Cut(p.stdout.String(), before)
@@ -229,18 +228,18 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-// eventually waits for a state that must come.
+// eventually polls ok until it returns true, and fails the test after waitTimeout.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never came: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// takePort listens on a loopback port until the test ends; 0 is any free one. It
-// tells which port, and whether somebody else has it already.
+// occupyPort listens on a loopback port until the test ends; port 0 picks a free one. It returns the port and whether
+// another process was already using it.
 func occupyPort(t testing.TB, port int) (taken int, inUse bool) {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))

@@ -17,44 +17,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// proxyHost is where nodes behind a proxy are reached, at the ports that they have on
-// their own address: their flags tell apart the hosts of the two, not the ports.
+// proxyHost is the address that nodes behind the proxy advertise. The proxy uses the same port numbers as the nodes,
+// because a node's flags can advertise a different host but not different ports.
 const proxyHost = "127.0.0.2"
 
-// link is one direction between two nodes.
+// A proxyLink is one direction of the link between two nodes.
 type proxyLink struct{ from, to *node }
 
-// flow is what goes along a link to one of the ports "gossip", "control" and "data",
-// or comes back from it.
+// A flow is the traffic on a link to or from one of the ports "gossip", "control" and "data".
 type flow struct {
 	proxyLink
 	port string
 }
 
-// proxy is a network of the test's own, for machines that refuse to make one. All that
-// nodes say to each other goes through it. A cut holds TCP back as a network does that
-// loses every packet: nothing arrives, nobody is told, and what was sent before one
-// end gave up arrives late. What it cannot do is to leave the call of a connection
-// unanswered: who calls is known only afterwards. Such a connection hangs from there
-// on.
+// A proxy simulates a network on machines that do not permit network namespaces. All traffic between nodes passes
+// through it.
+//
+// A cut delays TCP traffic like a network that drops every packet: nothing arrives, neither side is notified, and data
+// sent before one side gave up arrives late. The proxy cannot leave a connection attempt unanswered, because it
+// identifies the dialer only after accepting. Such a connection hangs after it is accepted instead.
 type proxy struct {
 	t       *testing.T
-	sockets map[*node]*net.UDPConn   // where its packets arrive
-	senders map[netip.AddrPort]*node // by where their packets come from
+	sockets map[*node]*net.UDPConn   // receives the UDP packets for each node
+	senders map[netip.AddrPort]*node // keyed by the source address of the node's packets
 	wg      sync.WaitGroup
 
 	mu        sync.Mutex
-	changed   sync.Cond // cuts or ended
+	changed   sync.Cond // signals a change to cuts or closed
 	closed    bool
 	cuts      map[proxyLink]bool
-	forwarded map[flow]int // bytes
+	forwarded map[flow]int // bytes per flow
 	pids      map[*node]int
 	open      map[io.Closer]bool
-	conns     map[*net.TCPConn]proxyLink // connections that were carried, by their callers' ends
+	conns     map[*net.TCPConn]proxyLink // forwarded connections, keyed by the socket that faces the dialer
 }
 
-// behindProxy puts the nodes of a cluster, which have not been started yet, behind a
-// proxy.
+// newProxyNetwork puts the nodes of c behind a proxy. They must not have been started yet.
 func newProxyNetwork(t *testing.T, c *cluster) network {
 	t.Helper()
 	p := &proxy{
@@ -96,7 +94,7 @@ func newProxyNetwork(t *testing.T, c *cluster) network {
 
 func proxied(port int) string { return net.JoinHostPort(proxyHost, strconv.Itoa(port)) }
 
-// keep closes c with the proxy, at once if that has ended.
+// track arranges for c to be closed with the proxy, or closes it now if the proxy is already closed.
 func (p *proxy) track(c io.Closer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,7 +111,7 @@ func (p *proxy) untrack(c io.Closer) {
 	_ = c.Close()
 }
 
-// end waits until nothing of the proxy is left.
+// close closes all sockets and waits for the proxy's goroutines to exit.
 func (p *proxy) close() {
 	p.mu.Lock()
 	p.closed = true
@@ -129,7 +127,8 @@ func (p *proxy) cut(from *node, to ...*node) { p.setCut(true, from, to) }
 
 func (p *proxy) heal(from *node, to ...*node) { p.setCut(false, from, to) }
 
-// set cuts or heals. A cut of what never came this way would show nothing.
+// setCut cuts or heals links. It fails the test if a flow has never passed through the proxy, because cutting it would
+// prove nothing.
 func (p *proxy) setCut(cut bool, from *node, to []*node) {
 	p.t.Helper()
 	p.mu.Lock()
@@ -139,14 +138,15 @@ func (p *proxy) setCut(cut bool, from *node, to []*node) {
 		p.cuts[l] = cut
 		for _, port := range []string{"gossip", "control", "data"} {
 			if p.forwarded[flow{l, port}] == 0 {
-				p.t.Errorf("of what %s says to %s, no %s has come through the proxy", from.name, n.name, port)
+				p.t.Errorf("from %s to %s, no %s traffic has passed through the proxy", from.name, n.name, port)
 			}
 		}
 	}
 	p.changed.Broadcast()
 }
 
-// giveUp ends the connections that are cut for their callers, as these do by themselves where no proxy acknowledges their packets.
+// resetCutConns resets the dialer's side of each cut connection. On a real network the dialer would time out, but the
+// proxy acknowledges its packets.
 func (p *proxy) resetCutConns() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -157,8 +157,8 @@ func (p *proxy) resetCutConns() {
 	}
 }
 
-// carryPackets takes the packets for a node. Each comes from its sender's gossip port,
-// and reaches the node from where that is reached.
+// forwardPackets forwards the UDP packets addressed to a node. Each packet comes from its sender's gossip port and is
+// delivered from the sender's advertised address.
 func (p *proxy) forwardPackets(to *node) {
 	buf := make([]byte, 64<<10)
 	bound := netip.MustParseAddrPort(to.gossipAddr())
@@ -169,12 +169,12 @@ func (p *proxy) forwardPackets(to *node) {
 		}
 		from := p.senders[addr]
 		if from != nil && p.allowPacket(flow{proxyLink{from, to}, "gossip"}, size) {
-			_, _ = p.sockets[from].WriteToUDPAddrPort(buf[:size], bound) // the network may lose it
+			_, _ = p.sockets[from].WriteToUDPAddrPort(buf[:size], bound) // UDP packets may be lost
 		}
 	}
 }
 
-// lets tells whether a packet gets through, and counts it then.
+// allowPacket reports whether a packet may pass, and counts it if so.
 func (p *proxy) allowPacket(f flow, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -199,8 +199,8 @@ func (p *proxy) accept(l net.Listener, to *node, port string, number int) {
 	}
 }
 
-// connect carries one connection to a node. Its beginning needs both directions, as a
-// handshake does; one that was given up before never was.
+// forwardConn forwards one connection to a node. Like a TCP handshake, establishing it requires both directions to be
+// open. A connection that the dialer abandons before then never reaches the node.
 func (p *proxy) forwardConn(in *net.TCPConn, to *node, port string, number int) {
 	from := p.dialer(in)
 	outbound, inbound := flow{proxyLink{from, to}, port}, flow{proxyLink{to, from}, port}
@@ -225,7 +225,7 @@ func (p *proxy) forwardConn(in *net.TCPConn, to *node, port string, number int) 
 	both.Wait()
 }
 
-// pump carries what is said from src to dst, and how it ends.
+// pump copies data from src to dst and propagates a close or reset.
 func (p *proxy) pump(dst, src *net.TCPConn, along, back flow) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -250,7 +250,7 @@ func (p *proxy) pump(dst, src *net.TCPConn, along, back flow) {
 	}
 }
 
-// pass waits until bytes get through, and counts them then; not if the proxy ends.
+// awaitOpen blocks while the flow's link is cut, and then counts size bytes. It returns false if the proxy is closed.
 func (p *proxy) awaitOpen(f flow, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -261,14 +261,14 @@ func (p *proxy) awaitOpen(f flow, size int) bool {
 	return !p.closed
 }
 
-// reset closes a connection as one that is not there any more.
+// reset aborts a connection with a TCP reset.
 func reset(c *net.TCPConn) {
 	_ = c.SetLinger(0)
 	_ = c.Close()
 }
 
-// caller returns the node whose process has the other end of a connection, nil: none
-// has. Its address does not tell, as nodes call from any port.
+// dialer returns the node whose process owns the other end of c, or nil if there is none. The address does not identify
+// the node, because nodes dial from ephemeral ports.
 func (p *proxy) dialer(c *net.TCPConn) *node {
 	p.mu.Lock()
 	pids := maps.Clone(p.pids)
@@ -282,10 +282,9 @@ func (p *proxy) dialer(c *net.TCPConn) *node {
 	return nil
 }
 
-// socketOf names the socket of a TCP connection of this machine, as the folders of
-// the files that processes have open do, "": there is none. It asks the kernel for this one
-// (sock_diag(7)): to read the table of all takes so long that nodes whose connections break,
-// and who make new ones, would have the machine do little else.
+// socketOf returns the name of a local TCP socket as it appears in /proc/PID/fd, or "" if there is no such socket. It
+// queries the kernel for that one socket with sock_diag(7), because reading the whole socket table is so slow that
+// reconnecting nodes would saturate the machine.
 func socketOf(local, remote net.Addr) string {
 	const request, inodeAt, noCookie = 72, 84, "\xff\xff\xff\xff\xff\xff\xff\xff"
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
@@ -298,13 +297,13 @@ func socketOf(local, remote net.Addr) string {
 	b := native.AppendUint32(make([]byte, 0, request), request)
 	b = native.AppendUint16(b, unix.SOCK_DIAG_BY_FAMILY)
 	b = native.AppendUint16(b, unix.NLM_F_REQUEST)
-	b = append(b, make([]byte, 8)...) // number and sender
+	b = append(b, make([]byte, 8)...) // sequence number and port ID
 	b = append(b, unix.AF_INET, unix.IPPROTO_TCP, 0, 0)
-	b = native.AppendUint32(b, ^uint32(0)) // in any state
+	b = native.AppendUint32(b, ^uint32(0)) // match any state
 	b = wire.AppendUint16(wire.AppendUint16(b, uint16(from.Port)), uint16(to.Port))
 	b = append(append(b, from.IP.To4()...), make([]byte, 12)...)
 	b = append(append(b, to.IP.To4()...), make([]byte, 12)...)
-	b = append(append(b, 0, 0, 0, 0), noCookie...) // on any interface
+	b = append(append(b, 0, 0, 0, 0), noCookie...) // match any interface
 	if err := unix.Sendto(fd, b, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return ""
 	}
@@ -316,10 +315,10 @@ func socketOf(local, remote net.Addr) string {
 	return fmt.Sprintf("socket:[%d]", native.Uint32(resp[inodeAt:]))
 }
 
-// holds tells whether a process has a file open.
+// hasOpenFile reports whether a process has the named file open.
 func hasOpenFile(pid int, name string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd/", pid)
-	files, _ := os.ReadDir(dir) // nothing, if it has ended
+	files, _ := os.ReadDir(dir) // empty if the process has exited
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
 		link, err := os.Readlink(dir + f.Name())
 		return err == nil && link == name

@@ -20,29 +20,31 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// What the tests of replication with Redis servers share.
+// withDebug holds the flags that enable the DEBUG command.
 
 var withDebug = []string{"--enable-debug-command", "yes"}
 
-// syncLimit is how long these tests wait: many processes have to take their turns, also on a busy machine.
+// syncTimeout is the timeout for tests of replication with Redis. It is long because many processes compete for the
+// CPU.
 const syncTimeout = 4 * time.Minute
 
-// patiently is eventually for what may take a whole synchronization.
+// eventuallySlow is like eventually, but allows enough time for a full sync.
 func eventuallySlow(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(syncTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never came: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// startRedis starts a redis-server that serves replicas at once, and crashes as a replica if a command of its master fails.
+// startRedis starts a redis-server that begins full syncs without delay and, as a replica, crashes if a replicated
+// command fails.
 func startRedis(t *testing.T, args ...string) *target.Server {
 	return target.StartRedis(t, slices.Concat(withDebug, []string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
 }
 
-// must sends a command on a connection of its own, and fails the test on an error reply.
+// must sends a command on a new connection and fails the test on an error reply.
 func must(t testing.TB, addr string, args ...string) client.Value {
 	t.Helper()
 	c := dial(t, addr)
@@ -54,7 +56,7 @@ func must(t testing.TB, addr string, args ...string) client.Value {
 	return v
 }
 
-// replicate makes a server a replica, and waits until it follows.
+// replicate runs REPLICAOF on a server and waits until its link to master is up.
 func replicate(t *testing.T, replica, master string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master)
@@ -70,7 +72,8 @@ func awaitField(t *testing.T, addr, field, value string) {
 	})
 }
 
-// contents describes all keys of servers, by database and name. It uses nothing of the code under test.
+// contents describes all keys on the given servers, by database and name. It uses only client commands, so that it is
+// independent of the replication code under test.
 func contents(t *testing.T, addrs ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -85,7 +88,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 				k := string(key.Text)
 				info := do(t, c, "DEBUG", "DIGEST-VALUE", k) + do(t, c, "PEXPIRETIME", k)
 				groups, _ := c.Do(waitTimeout, "XINFO", "GROUPS", k)
-				for _, g := range groups.Elems { // without entries-read and lag, which Redis does not replicate
+				for _, g := range groups.Elems { // omit entries-read and lag, which Redis does not replicate
 					info += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
 				}
 				all[fmt.Sprintf("%s %q", db, k)] = info
@@ -97,7 +100,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 	return all
 }
 
-// awaitEqual waits until a replica has what its masters have.
+// awaitEqual waits until replica holds the same data as masters.
 func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 	t.Helper()
 	for end := time.Now().Add(syncTimeout); ; time.Sleep(20 * time.Millisecond) {
@@ -112,14 +115,14 @@ func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 					delete(got, key)
 				}
 			}
-			t.Fatalf("%s: the master has\n%.2000s\nand the replica\n%.2000s", what, fmt.Sprint(want), fmt.Sprint(got))
+			t.Fatalf("%s: the source has\n%.2000s\nbut the follower has\n%.2000s", what, fmt.Sprint(want), fmt.Sprint(got))
 		}
 	}
 }
 
 const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
-// fillLarge stores values of all types that take several batches and slices.
+// fillLarge stores a value of each type that is large enough to need several batches and slices.
 func fillLarge(t *testing.T, addr string) {
 	must(t, addr, "EVAL", `for i = 1, 17000, 10 do
 		local a, b = {}, {}
@@ -131,11 +134,11 @@ func fillLarge(t *testing.T, addr string) {
 	must(t, addr, "FUNCTION", "LOAD", library)
 }
 
-// accounts add up to 0 at any moment, see keepWriting.
+// accounts are keys whose values always sum to 0. See startWriters.
 var accounts = spreadKeys("account", 8, 16)
 
-// keepWriting writes through a client until stop is called, and does not mind errors. With transfers it also moves amounts between
-// accounts. stop returns how many increments of the key "counter" were acknowledged.
+// startWriters writes through c, ignoring errors, until stop is called. If transfers is set, it also moves amounts
+// between accounts. stop returns the number of acknowledged increments of the key "counter".
 func startWriters(t *testing.T, c redis.UniversalClient, transfers bool) (stop func() int64) {
 	var counted atomic.Int64
 	var stopped atomic.Bool
@@ -177,7 +180,7 @@ func startWriters(t *testing.T, c redis.UniversalClient, transfers bool) (stop f
 	return stop
 }
 
-// audit fails the test if the accounts at a server do not add up.
+// checkBalances fails the test unless the accounts on a server sum to 0.
 func checkBalances(t *testing.T, c *client.Conn) {
 	t.Helper()
 	v, err := c.Do(waitTimeout, append([]string{"MGET"}, accounts...)...)
@@ -187,14 +190,14 @@ func checkBalances(t *testing.T, c *client.Conn) {
 		sum += n
 	}
 	if err != nil || sum != 0 {
-		t.Fatalf("half of a transaction can be seen: %s %v", v.Format(), err)
+		t.Fatalf("a partial transaction is visible: %s %v", v.Format(), err)
 	}
 }
 
-// frailLink is a way to a server whose connections break after a random number of the server's bytes.
+// A flakyProxy is a TCP proxy that breaks each connection after a random number of bytes from the server.
 type flakyProxy struct {
 	addr      string
-	meanBytes atomic.Int64 // of that number; 0: they do not break
+	meanBytes atomic.Int64 // mean bytes before a break; 0 disables breaks
 }
 
 func newFlakyProxy(t *testing.T, to string) *flakyProxy {

@@ -16,28 +16,27 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// hangLimit is how long any reply may take, whatever happens to nodes other than the
-// one that is asked. The promise is 5 s; the rest is for a loaded machine.
+// replyTimeout is the longest that a reply may take, regardless of failures on other nodes. It is twice maxReplyLatency
+// to allow for a loaded machine.
 const replyTimeout = 2 * maxReplyLatency
 
-// promised is after how long a command is answered, and a saga ended, at the latest.
+// maxReplyLatency is the time within which Troupe promises to reply to a command and to finish a saga.
 const maxReplyLatency = 5 * time.Second
 
-// traffic is clients that go on until they are told to end. Each writes keys of its
-// own, so it knows what it must read, and fails the test at the first error: none of
-// them tries anything twice.
+// traffic is a set of clients that run until they are stopped. Each client writes only its own keys, so it knows what
+// every read must return. Any error fails the test, because clients do not retry operations.
 type traffic struct {
 	t         *testing.T
 	done      chan struct{}
-	stepKinds int // of steps
+	stepKinds int // number of entries of trafficSteps in use
 	wg        sync.WaitGroup
 	clients   []*trafficClient
 	slowest   atomic.Int64
 	steps     atomic.Int64
-	aborted   atomic.Int64 // EXEC after WATCH of keys that nobody has touched
+	aborted   atomic.Int64 // EXECs that aborted although no watched key was modified
 }
 
-// trader is one of the clients, and what it has stored.
+// A trafficClient is one client of a traffic, with the data that it expects to find.
 type trafficClient struct {
 	*traffic
 	via     *node
@@ -53,16 +52,17 @@ type trafficClient struct {
 const (
 	trafficKeys     = 60
 	trafficCounters = 10
-	trafficPause    = 3 * time.Millisecond // clients must leave the processors to the nodes, too
+	trafficPause    = 3 * time.Millisecond // leaves CPU time for the nodes
 )
 
-// startTraffic starts clients of each of the nodes.
+// startTraffic starts perNode clients on each of nodes.
 func startTraffic(t *testing.T, seed uint64, perNode int, nodes ...*node) *traffic {
 	t.Helper()
 	return startCustomTraffic(t, seed, perNode, func(n *node) *redis.Client { return n.client(1) }, len(trafficSteps), nodes...)
 }
 
-// trafficOf starts clients that take the first of the steps only.
+// startCustomTraffic is like startTraffic, but takes a client constructor and uses only the first steps entries of
+// trafficSteps.
 func startCustomTraffic(t *testing.T, seed uint64, perNode int, client func(*node) *redis.Client, steps int, nodes ...*node) *traffic {
 	tr := &traffic{t: t, done: make(chan struct{}), stepKinds: steps}
 	for _, n := range nodes {
@@ -81,14 +81,14 @@ func startCustomTraffic(t *testing.T, seed uint64, perNode int, client func(*nod
 	return tr
 }
 
-// end stops the clients. It may be called again.
+// stop stops the clients. It may be called more than once.
 func (tr *traffic) stop() {
 	select {
 	case <-tr.done:
 	default:
 		close(tr.done)
 		tr.wg.Wait()
-		tr.t.Logf("%d steps of %d clients, the slowest took %v", tr.steps.Load(), len(tr.clients), time.Duration(tr.slowest.Load()))
+		tr.t.Logf("%d steps by %d clients; the slowest took %v", tr.steps.Load(), len(tr.clients), time.Duration(tr.slowest.Load()))
 	}
 }
 
@@ -109,7 +109,7 @@ func (c *trafficClient) run() {
 			c.slowest.Store(int64(took))
 		}
 		if err != nil {
-			c.t.Errorf("a client of %s: %s after %v: %v", c.via.name, kind.name, took, err)
+			c.t.Errorf("client of %s: %s failed after %v: %v", c.via.name, kind.name, took, err)
 			return
 		}
 	}
@@ -120,11 +120,13 @@ var trafficSteps = []struct {
 	run  func(c *trafficClient, ctx context.Context) error
 }{
 	{"SET", (*trafficClient).set}, {"GET", (*trafficClient).get}, {"MSET", (*trafficClient).mset}, {"MGET", (*trafficClient).mget},
-	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval}, {"a blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
-	{"EXEC", (*trafficClient).exec}, {"WATCH", (*trafficClient).watch}, // go-redis does not send these again if a connection has ended
+	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval}, {"blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
+	// Go-redis does not retry these after a disconnect.
+	{"EXEC", (*trafficClient).exec}, {"WATCH", (*trafficClient).watch},
 }
 
-// repeated is how many of the steps go-redis takes again on another connection, if its own ends before a command arrives.
+// retryableSteps is the number of leading trafficSteps that go-redis retries on a new connection if the old one closes
+// before the command is delivered.
 const retryableSteps = 8
 
 func (c *trafficClient) key() string { return c.prefix + strconv.Itoa(c.rand.IntN(trafficKeys)) }
@@ -142,7 +144,7 @@ func (c *trafficClient) value() string {
 	return fmt.Sprintf("%s%d", c.prefix, c.written)
 }
 
-// same fails unless a read has found what was written, "" being nothing.
+// checkValue returns an error unless got equals want. An empty want means that the key is missing.
 func checkValue(key string, got any, want string) error {
 	if got == nil && want == "" || got == want {
 		return nil
@@ -177,7 +179,7 @@ func (c *trafficClient) mset(ctx context.Context) error {
 
 func (c *trafficClient) mget(ctx context.Context) error { return c.check(ctx, c.client, c.keys(8)) }
 
-// check reads keys and compares them with what was written.
+// check reads keys and compares them with the values that were written.
 func (c *trafficClient) check(ctx context.Context, from *redis.Client, keys []string) error {
 	got, err := from.MGet(ctx, keys...).Result()
 	for i, k := range keys {
@@ -230,7 +232,7 @@ func (c *trafficClient) pipeline(ctx context.Context) error {
 	return err
 }
 
-// eval swaps two values; the script's second key is not declared.
+// eval swaps two values with a script that does not declare its second key.
 func (c *trafficClient) eval(ctx context.Context) error {
 	const swap = `local a, b = redis.call('GET', KEYS[1]), redis.call('GET', ARGV[1])
 redis.call('SET', KEYS[1], b or ''); redis.call('SET', ARGV[1], a or ''); return {a or '', b or ''}`
@@ -261,7 +263,7 @@ func (c *trafficClient) queue(ctx context.Context) error {
 	return err
 }
 
-// watch executes if nobody has touched its keys, and nobody else may.
+// watch runs a transaction under WATCH. No other client modifies its keys.
 func (c *trafficClient) watch(ctx context.Context) error {
 	k := c.keys(2)
 	return c.client.Watch(ctx, func(tx *redis.Tx) error {
@@ -296,7 +298,7 @@ func (c *trafficClient) rename(ctx context.Context) error {
 	return c.client.Rename(ctx, k[0], k[1]).Err()
 }
 
-// stored are the keys that the clients have left behind.
+// storedKeys returns the keys that the clients have left in the cluster.
 func (tr *traffic) storedKeys() (keys []string) {
 	for _, c := range tr.clients {
 		keys = slices.AppendSeq(keys, maps.Keys(c.values))
@@ -308,22 +310,22 @@ func (tr *traffic) storedKeys() (keys []string) {
 	return keys
 }
 
-// verify ends the clients and reads all that they have stored, from any node.
+// verify stops the clients and checks all their data through the given node.
 func (tr *traffic) verify(from *node) {
 	tr.t.Helper()
 	tr.stop()
 	client, ctx := from.client(1), testContext(tr.t)
 	for _, c := range tr.clients {
 		if err := c.check(ctx, client, slices.Collect(maps.Keys(c.values))); err != nil && len(c.values) > 0 {
-			tr.t.Errorf("in the end: %v", err)
+			tr.t.Errorf("final check: %v", err)
 		}
 		for k, want := range c.counts {
 			if got, err := client.Get(ctx, k).Int64(); err != nil || got != want {
-				tr.t.Errorf("in the end %s is %d %v, want %d", k, got, err, want)
+				tr.t.Errorf("final check: %s is %d %v, want %d", k, got, err, want)
 			}
 		}
 		if got, err := client.LRange(ctx, c.prefix+"list", 0, -1).Result(); err != nil || !slices.Equal(got, c.queued) {
-			tr.t.Errorf("in the end %slist is %v %v, want %v", c.prefix, got, err, c.queued)
+			tr.t.Errorf("final check: %slist is %v %v, want %v", c.prefix, got, err, c.queued)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func startRedisReplica(t *testing.T, master string, args ...string) string {
 	return addr
 }
 
-// awaitReply waits until the reply to a command contains a text.
+// awaitReply waits until the reply to a command contains part.
 func awaitReply(t *testing.T, addr, part string, args ...string) {
 	t.Helper()
 	c := dial(t, addr)
@@ -34,7 +34,7 @@ func awaitReply(t *testing.T, addr, part string, args ...string) {
 	})
 }
 
-// startRedisClusterPair starts two nodes of a Redis Cluster, of which the first has the slots up to last.
+// startRedisClusterPair starts a two-node Redis Cluster in which the first node serves slots 0 to last.
 func startRedisClusterPair(
 	t *testing.T, start func(testing.TB, ...string) *target.Server, last int,
 ) (addrs, ids [2]string) {
@@ -61,14 +61,14 @@ func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
 	replica := startRedisReplica(t, source)
-	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	runLines(t, replica, "REPLICAOF NO ONE|SET new 1")
 	troupeImport(t, node, 1, "its replica "+replica+" has been promoted", "switch")
 	must(t, replica, "SET", "new", "2")
 
-	// A new import has never seen the replica, so only a Sentinel can tell. This one has completed the failover, and
-	// is kept from demoting the old master.
-	troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+	// A new import has never seen the replica, so only a Sentinel can reveal the failover. This Sentinel has completed
+	// the failover, but an ACL rule stops it from demoting the old master.
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	runLines(t, source, "ACL SETUSER default -slaveof -replicaof")
 	host, port, _ := net.SplitHostPort(source)
 	startSentinel(t, replica, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
@@ -85,11 +85,11 @@ func TestSwitchBlocksReplicas(t *testing.T) {
 	must(t, locked, "CONFIG", "SET", "requirepass", "other")
 	startSentinel(t, source, "")
 	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
-	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	text := strings.Join(strings.Fields(troupeImport(t, node, 0, "before their master: "+locked+".", "switch")), " ")
 	for _, part := range []string{"promoted: " + replica + ".", "Stop the Sentinels first", "lifts its write block"} {
 		if !strings.Contains(text, part) {
-			t.Errorf("the switch does not say %q:\n%s", part, text)
+			t.Errorf("the switch did not print %q:\n%s", part, text)
 		}
 	}
 	must(t, replica, "REPLICAOF", "NO", "ONE")
@@ -107,7 +107,7 @@ func TestSwitchAndRedisClusterFailover(t *testing.T) {
 			must(t, replica, "CLUSTER", "REPLICATE", ids[0])
 			awaitField(t, replica, "master_link_status", "up")
 			awaitReply(t, master, "slave "+ids[0], "CLUSTER", "NODES")
-			troupeImport(t, node, 0, "follows each change", "redis://"+master)
+			troupeImport(t, node, 0, "replicates every change", "redis://"+master)
 			if superseded {
 				// The old master drops all cluster packets, so it does not learn of the failover.
 				must(t, master, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
@@ -130,15 +130,15 @@ func TestImportSurvivesAtomicSlotMigration(t *testing.T) {
 			node := startNode(t).Addr
 			addrs, ids := startRedisClusterPair(t, migrationSources[name], 8000)
 			must(t, addrs[0], "SET", "b", "1") // The key is in slot 3300.
-			troupeImport(t, node, 0, "follows each change", "redis://"+addrs[0])
+			troupeImport(t, node, 0, "replicates every change", "redis://"+addrs[0])
 			if name == "Redis8.8" {
 				runLines(t, addrs[1], "CLUSTER MIGRATION IMPORT 3300 3300")
 			} else {
-				// The migration is held until the import has asked twice more for a snapshot, so it has seen one from
+				// Hold the migration until the import has requested two more snapshots, so that one of them is taken in
 				// the middle of the migration.
 				runLines(t, addrs[0], "DEBUG SLOTMIGRATION PREVENT-PAUSE 1|"+
 					"CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+ids[1])
-				eventuallySlow(t, "further snapshots", func() bool {
+				eventuallySlow(t, "more snapshots", func() bool {
 					n, _ := strconv.Atoi(infoField(t, addrs[1], "sync_full"))
 					return n >= 3
 				})
@@ -170,7 +170,7 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 				for _, key := range keys {
 					read := []string{"HMGET", key, "a", "7", "9", "long"}
 					if got, want := must(t, node, read...).Format(), must(t, source, read...).Format(); got != want {
-						t.Errorf("%s: %s is %s, expected %s", how, key, got, want)
+						t.Errorf("%s: %s is %s, want %s", how, key, got, want)
 					}
 				}
 			}
@@ -180,11 +180,11 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 			compare("RESTORE")
 			troupeImport(t, node, 0, "Imported", filepath.Join(dir, "dump.rdb"), "--yes")
 			compare("RDB file")
-			troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+			troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 			runLines(t, source, "HGETEX small PERSIST FIELDS 1 a|HPERSIST large FIELDS 1 a|SET done yes")
 			awaitReply(t, node, "yes", "GET", "done")
 			compare("live import")
-			troupeImport(t, node, 0, "takes writes", "stop")
+			troupeImport(t, node, 0, "accepts writes", "stop")
 			runLines(t, source, "HEXPIRE large 9000 FIELDS 1 a")
 			expectReply(t, node, "ERR", "RESTORE", "k", "0", string(must(t, source, "DUMP", "large").Text))
 		})
@@ -207,13 +207,13 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		fromFile := troupeImport(t, node, 1, "run BGREWRITEAOF", file, "--yes")
 
 		runLines(t, source, "FLUSHALL|MSET a 1 b 2|XADD x 1-1 f v")
-		troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+		troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 		runLines(t, source, line)
-		eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 		live := troupeImport(t, node, 1, "only the commands and options of Redis 7.0", "status")
 		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
-			t.Errorf("the errors do not name %s:\n%s\n%s", named, fromFile, live)
+			t.Errorf("the errors do not mention %s:\n%s\n%s", named, fromFile, live)
 		}
-		troupeImport(t, node, 0, "takes writes", "stop")
+		troupeImport(t, node, 0, "accepts writes", "stop")
 	}
 }

@@ -32,7 +32,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		}
 		return path
 	}
-	// The value of this command is long enough to swallow the files that follow it.
+	// The value of this truncated command is long enough to swallow the files that follow it.
 	cut := write("cut", set+aofText("SET k " + strings.Repeat("v", 5000))[:100])
 	whole, empty := write("whole", set), write("empty.rdb", "")
 	write("base", aofText("SELECT 3|SET b 1"))
@@ -44,7 +44,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		{"file cut seq 1 type b\nfile whole seq 1 type i\n", "not the last file"},
 		{"file cut seq 1 type b\nfile none seq 1 type i\n", "not the last file"},
 		{base + "file open seq 1 type i\nfile whole seq 2 type i\n", "not the last file"},
-		{base + "file garbage seq 1 type i\n", "where a command belongs"},
+		{base + "file garbage seq 1 type i\n", "expected a command"},
 		{base + "file missing seq 1 type i\nfile whole seq 2 type i\n", "no such file"},
 		{base + "file none seq 1 type i\nfile whole seq 3 type i\n", "file 3 follows file 1"},
 		{base + "file whole seq 2 type b\n", "two base files"},
@@ -68,7 +68,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 
 	// Each file starts in database 0, a part may be empty, and the last one may be truncated.
 	write("aof.manifest", base+"file none seq 4 type i\nfile cut seq 5 type i\n")
-	troupeImport(t, node, 0, "was left out", dir, "--yes")
+	troupeImport(t, node, 0, "was skipped", dir, "--yes")
 	expectReply(t, node, `"1"`, "GET", "a")
 }
 
@@ -88,7 +88,7 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
 	source := startRedis(t, "--databases", "64").Addr
-	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	c := dial(t, source)
 	send := func(lines string) {
 		for line := range strings.SplitSeq(lines, "|") {
@@ -99,15 +99,15 @@ func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	awaitReply(t, node, "2", "DBSIZE")
 	// The source does not repeat SELECT when the link resumes.
 	send("CLIENT KILL TYPE replica|SET c 3")
-	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
-	troupeImport(t, node, 1, "written to database 20", "status")
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	troupeImport(t, node, 1, "wrote to database 20", "status")
 	expectReply(t, node, "2", "DBSIZE")
 
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	if err := os.WriteFile(file, []byte(aofText("SET a 1|MOVE a 20")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	troupeImport(t, node, 1, "only the databases 0 to 15", file, "--yes")
+	troupeImport(t, node, 1, "only databases 0 to 15", file, "--yes")
 }
 
 func TestImportNamesValkeyAndItsLibraries(t *testing.T) {
@@ -116,6 +116,6 @@ func TestImportNamesValkeyAndItsLibraries(t *testing.T) {
 	must(t, source, "FUNCTION", "LOAD",
 		"#!lua name=mine\nredis.register_function('f', function() return server.call('PING') end)")
 	if text := troupeImport(t, node, 0, "instead: mine.", "redis://"+source); !strings.Contains(text, "is Valkey 9.") {
-		t.Errorf("the source is not named:\n%s", text)
+		t.Errorf("the output does not identify the source:\n%s", text)
 	}
 }

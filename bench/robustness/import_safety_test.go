@@ -24,7 +24,8 @@ func runLines(t *testing.T, addr, lines string) {
 	}
 }
 
-// startNodeWithData starts a node with keys and a library. unchanged checks that it has just those, and accepts writes.
+// startNodeWithData starts a node with keys and a library. The function unchanged checks that the data is intact and
+// that the node accepts writes.
 func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 	node = target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
 	runLines(t, node, "SET old 1 EX 90000|RPUSH list a b")
@@ -33,13 +34,14 @@ func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 	return node, func() {
 		t.Helper()
 		if after := fmt.Sprint(contents(t, node)); after != before {
-			t.Errorf("the node had\n%s\nand has\n%s", before, after)
+			t.Errorf("the node's data changed from\n%s\nto\n%s", before, after)
 		}
 		must(t, node, "SET", "old", "1", "KEEPTTL")
 	}
 }
 
-// TestImportKeepsScoresAcrossEncodings also expects the check to find a score that was changed on the way.
+// TestImportKeepsScoresAcrossEncodings checks that scores survive a change of encoding, and that troupe import check
+// detects values that were modified afterwards.
 func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, "--zset-max-listpack-entries", "512").Addr
@@ -49,17 +51,17 @@ func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 		redis.call('XADD', 'x', i, 'a', i) redis.call('XADD', 'p', i, 'a', i)
 	end`, "0")
 	runLines(t, source, "SETRANGE text 200000 a|XGROUP CREATE p g 0|XREADGROUP GROUP g a STREAMS p >")
-	troupeImport(t, node, 0, "follows each change", "redis://"+source)
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
 	expectReply(t, node, `"129"`, "ZSCORE", "board", "m129")
 	troupeImport(t, node, 0, "All 8 keys are equal", "check")
-	// Each of these keeps the size of its value, and changes a page other than the first.
+	// Each of these commands keeps the size of its value and changes a page other than the first.
 	runLines(t, node, "CONFIG SET replica-read-only no|ZADD board 128 m129|ZADD z 599.5 m600|LSET l -1 x|HSET h 600 x|"+
 		"SREM s 600|SADD s 601|SETRANGE text 200000 b|XCLAIM p g b 0 600|DEL x")
 	must(t, node, "EVAL", "for i = 1, 600 do redis.call('XADD', KEYS[1], i, 'a', math.min(i, 599)) end", "1", "x")
 	troupeImport(t, node, 1, "8 keys in 8 slots differ", "check")
 }
 
-// TestFailedImportKeepsData tries sources that fail while they are read, and sources that fail while they are loaded.
+// TestFailedImportKeepsData checks that the existing data survives if a source fails while it is being read or loaded.
 func TestFailedImportKeepsData(t *testing.T) {
 	t.Parallel()
 	node, unchanged := startNodeWithData(t)
@@ -72,11 +74,11 @@ func TestFailedImportKeepsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	for wantText, content := range map[string][]byte{
-		"ends too early": whole[:len(whole)/2],
-		"checksum":       bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
-		"does not have":  append(bytes.Clone(whole), client.Command([]byte("JSON.SET"), []byte("k"))...),
-		"are distinct":   bytes.Repeat(whole, 2),
-		"WRONGTYPE":      append(bytes.Clone(whole), client.Command([]byte("LPOP"), []byte("key:1"))...),
+		"ends too early":   whole[:len(whole)/2],
+		"checksum":         bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
+		"does not support": append(bytes.Clone(whole), client.Command([]byte("JSON.SET"), []byte("k"))...),
+		"are distinct":     bytes.Repeat(whole, 2),
+		"WRONGTYPE":        append(bytes.Clone(whole), client.Command([]byte("LPOP"), []byte("key:1"))...),
 	} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -86,12 +88,12 @@ func TestFailedImportKeepsData(t *testing.T) {
 	}
 
 	runLines(t, node, "CONFIG SET maxmemory 2mb")
-	troupeImport(t, node, 1, "do not fit into maxmemory", "redis://"+source, "--yes")
+	troupeImport(t, node, 1, "does not fit within maxmemory", "redis://"+source, "--yes")
 	runLines(t, node, "CONFIG SET maxmemory 0")
 	unchanged()
 
-	// A repeated full sync that cannot be read leaves the data of the first one.
-	troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
+	// If a second full sync cannot be read, the data from the first one remains.
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 	runLines(t, node, "CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru") // A switch would evict the imported keys.
 	troupeImport(t, node, 1, "has reached maxmemory", "switch")
 	runLines(t, node, "CONFIG SET maxmemory 0")
@@ -99,12 +101,13 @@ func TestFailedImportKeepsData(t *testing.T) {
 		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
 		t.Fatal(err)
 	}
-	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "database 19", "status")
 	expectReply(t, node, "3000", "DBSIZE")
 }
 
-// TestImportNamesUnsupportedData expects the key and the reason, while the cluster keeps its data.
+// TestImportNamesUnsupportedData checks that the error for an unsupported value gives the key and the reason, and that
+// the existing data survives.
 func TestImportNamesUnsupportedData(t *testing.T) {
 	t.Parallel()
 	fieldExpiry := [2]string{"HSET k f v|HEXPIRE k 90000 FIELDS 1 f", "a hash whose fields expire"}
@@ -113,7 +116,7 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 		"Redis8.8": {
 			fieldExpiry, {"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
 			{"XADD k IDMP p i * a 1", "a stream with idempotent producers"},
-			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1", "a stream with entries that XNACK"},
+			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1", "a stream with entries released by XNACK"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +132,8 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 	}
 }
 
-// startSentinel runs a Sentinel that watches a master under the name "m". more are further lines of its configuration.
+// startSentinel starts a Sentinel that monitors master under the name "m". The lines in more are appended to its
+// configuration.
 func startSentinel(t *testing.T, master, more string) string {
 	host, port, _ := net.SplitHostPort(master)
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -148,16 +152,16 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	node := server.Addr
 	host, port, _ := net.SplitHostPort(node)
 	sentinel := startSentinel(t, source, "")
-	troupeImport(t, node, 0, "follows each change", "redis://"+source)
-	eventuallySlow(t, "Sentinel's look at the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
+	eventuallySlow(t, "Sentinel to list the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
 	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) == port {
-		t.Error("Sentinel has discovered the node")
+		t.Error("Sentinel discovered the node")
 	}
 	expectReply(t, sentinel, "NOGOODSLAVE", "SENTINEL", "FAILOVER", "m")
-	troupeImport(t, node, 0, "pause of writes", "switch")
+	troupeImport(t, node, 0, "Writes were paused", "switch")
 	must(t, node, "SET", "new", "1")
 
-	// This Sentinel knows the address, as it would if a replica had run there before.
+	// This Sentinel already knows the node's address, as it would if a Redis replica had run there before.
 	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
 	eventuallySlow(t, "Sentinel's attempt", func() bool {
 		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") || infoField(t, node, "role") != "master"
@@ -174,7 +178,7 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		view, _ := io.ReadAll(resp.Body)
-		return bytes.Contains(view, []byte("All data is being replaced by that of "+source))
+		return bytes.Contains(view, []byte("All data is being replaced with data from "+source))
 	})
 }
 

@@ -21,19 +21,19 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 8, "histories of each way to run a node")
-	seed      = flag.Uint64("seed", 0, "seed of all that is random; 0 takes one from the clock")
-	visualize = flag.String("visualize", "", "file for a page that shows the first history that is not linearizable")
+	histories = flag.Int("histories", 8, "number of histories per node configuration")
+	seed      = flag.Uint64("seed", 0, "random seed (0 derives one from the clock)")
+	visualize = flag.String("visualize", "", "file in which to write an HTML visualization of the first non-linearizable history")
 )
 
 const (
-	historySteps = 40 // of one client; a step is one operation, or WATCH, reads and EXEC
-	// decideLimit is far above what porcupine needs for such a history: one that
-	// it leaves undecided is a failure.
+	historySteps = 40 // per client; a step is one operation, or WATCH, reads and EXEC
+	// checkerTimeout is far longer than porcupine needs for such a history, so an undecided history counts as a
+	// failure.
 	checkerTimeout = time.Minute
 )
 
-// random starts the generator of a test and says how to get it again.
+// testSeed returns the random seed for a test and logs the flag that reproduces it.
 func testSeed(t *testing.T) uint64 {
 	t.Helper()
 	s := *seed
@@ -44,11 +44,11 @@ func testSeed(t *testing.T) uint64 {
 	return s
 }
 
-// TestLinearizable: what eight clients see of six keys in different shards can be
-// put in one order that agrees with time and with one Redis.
+// TestLinearizable checks that the operations of eight clients on six keys in different shards are linearizable against
+// a model of a single Redis server.
 func TestLinearizable(t *testing.T) {
 	first := testSeed(t)
-	t.Run("redis", func(t *testing.T) { // shows that the model is right
+	t.Run("redis", func(t *testing.T) { // validates the model
 		checkHistories(t, target.StartRedis(t).Addr, 1, first, max(1, *histories/4))
 	})
 	for _, shards := range []int{16, 3, 64} {
@@ -56,18 +56,18 @@ func TestLinearizable(t *testing.T) {
 			s := startNode(t, "--shards", strconv.Itoa(shards))
 			checkHistories(t, s.Addr, shards, first, *histories)
 			if infoField(t, s.Addr, "troupe_sagas_by_messages") == "0" {
-				t.Error("no saga went by messages")
+				t.Error("no saga took the message-based path")
 			}
 		})
 	}
 }
 
-// TestHistoriesHaveEffects: each command of the histories does more than miss,
-// and WATCH both lets pass and aborts; else they would show little.
+// TestHistoriesHaveEffects checks that the generated histories are meaningful: every command sometimes succeeds on an
+// existing key, and EXEC both commits and aborts.
 func TestHistoriesHaveEffects(t *testing.T) {
-	const limit = 100 // in the first few all is seen
+	const limit = 100 // the first few histories normally suffice
 	addr, first := startNode(t).Addr, testSeed(t)
-	missing := map[string]bool{"an EXEC that was aborted": true, "an EXEC that was not": true}
+	missing := map[string]bool{"aborted EXEC": true, "committed EXEC": true}
 	for _, g := range commandGrammar {
 		missing[g.name] = true
 	}
@@ -76,9 +76,9 @@ func TestHistoriesHaveEffects(t *testing.T) {
 			in, reply := o.Input.(operation), o.Output.(string)
 			switch {
 			case in.kind == multiExec && reply == null:
-				delete(missing, "an EXEC that was aborted")
+				delete(missing, "aborted EXEC")
 			case in.kind == multiExec:
-				delete(missing, "an EXEC that was not")
+				delete(missing, "committed EXEC")
 			case in.kind == plain && reply != null && reply != "0" && reply != "[]" && reply[0] != '!':
 				delete(missing, in.commands[0].name)
 			}
@@ -89,8 +89,8 @@ func TestHistoriesHaveEffects(t *testing.T) {
 	}
 }
 
-// TestLinearizableFindsFaults runs the same clients with a fault, one that a
-// client can make for itself: each must be found.
+// TestLinearizableDetectsFaults injects client-side faults and checks that the linearizability checker detects each
+// one.
 func TestLinearizableDetectsFaults(t *testing.T) {
 	first := testSeed(t)
 	addr := startNode(t).Addr
@@ -98,18 +98,18 @@ func TestLinearizableDetectsFaults(t *testing.T) {
 		name  string
 		fault fault
 	}{
-		{"an MSET in two halves", splitMSet}, {"an EXEC without MULTI", splitExec}, {"a read of old values", staleReads},
+		{"non-atomic MSET", splitMSet}, {"non-atomic EXEC", splitExec}, {"stale reads", staleReads},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			const tries = 200
 			for i := range uint64(tries) {
 				h := recordHistory(t, addr, 16, first+i, f.fault)
 				if porcupine.CheckOperationsTimeout(model, h, checkerTimeout) == porcupine.Illegal {
-					t.Logf("found in history %d", i+1)
+					t.Logf("detected in history %d", i+1)
 					return
 				}
 			}
-			t.Errorf("not found in %d histories", tries)
+			t.Errorf("not detected in %d histories", tries)
 		})
 	}
 }
@@ -141,10 +141,10 @@ func formatHistory(h []porcupine.Operation) string {
 	return b.String()
 }
 
-// fault makes a client do wrong what an operation asks; it tells whether it did.
+// A fault executes an operation incorrectly on purpose. It reports whether it handled the operation.
 type fault func(c *historyClient, o operation) (reply string, done bool)
 
-// record lets the clients of one history loose on the server and returns it.
+// recordHistory runs concurrent clients against a server and returns their history.
 func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)
@@ -156,7 +156,7 @@ func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) 
 	for i := range clients {
 		c := &historyClient{
 			ctx: ctx, id: i, keys: keys, start: start, fault: f, rand: rand.New(rand.NewPCG(seed, uint64(i))),
-			// One connection a client; half of them speak RESP3. A command must
+			// Each client has one connection, and half of them use RESP3. Retries are disabled, because a command must
 			// not be sent twice.
 			client: redis.NewClient(&redis.Options{
 				Addr: addr, PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
@@ -185,7 +185,7 @@ func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) 
 	return all
 }
 
-// historian is a client that writes down what it asked, when, and what it heard.
+// A historyClient records each operation that it sends, with its timing and its reply.
 type historyClient struct {
 	ctx         context.Context
 	id          int
@@ -194,9 +194,9 @@ type historyClient struct {
 	start       time.Time
 	rand        *rand.Rand
 	fault       fault
-	valueCount  int // different values made so far
+	valueCount  int // number of unique values generated so far
 	history     []porcupine.Operation
-	cachedReads map[string]string // what reads answered first, for the fault of old reads
+	cachedReads map[string]string // earlier GET replies, used by staleReads
 	err         error
 }
 
@@ -211,7 +211,7 @@ func (c *historyClient) run() {
 	}
 }
 
-// pause now and then lets the others pass.
+// pause occasionally sleeps to vary the interleaving of clients.
 func (c *historyClient) pause() {
 	switch c.rand.IntN(10) {
 	case 0:
@@ -241,7 +241,7 @@ func (c *historyClient) record(o operation, run func() string) string {
 	return reply
 }
 
-// optimistic watches some keys, reads some, and executes.
+// watchAndExec watches some keys, reads some of them, and runs a transaction.
 func (c *historyClient) watchAndExec() {
 	watched := command{name: "EXISTS", keys: c.randomKeys(1 + c.rand.IntN(3))}
 	reads := make([]command, c.rand.IntN(3))
@@ -272,13 +272,13 @@ func (c *historyClient) watchAndExec() {
 	}
 }
 
-// sender is a client, or the one connection of a transaction.
+// A sender is either a client or the dedicated connection of a transaction.
 type sender interface {
 	Do(ctx context.Context, args ...any) *redis.Cmd
 	TxPipelined(ctx context.Context, fn func(redis.Pipeliner) error) ([]redis.Cmder, error)
 }
 
-// send runs an operation and returns its reply in the form of the model.
+// send runs an operation and returns its reply in the model's format.
 func (c *historyClient) send(to sender, o operation) string {
 	switch o.kind {
 	case plain:
@@ -324,9 +324,8 @@ func (c *historyClient) execTransaction(to sender, o operation) string {
 	return array(replies)
 }
 
-// runScript runs the commands that its arguments spell: each is its number of
-// words and its words, and a word that begins with "=" stands for a key. How a key is found
-// is the rest of the script.
+// scriptTemplate runs the commands encoded in ARGV. Each command is an argument count followed by its arguments, and an
+// argument that starts with "=" refers to a key. The format verb takes the expression that resolves such a key.
 const scriptTemplate = `
 local out, i = {}, 2
 while i <= #ARGV do
@@ -346,14 +345,14 @@ var (
 	computedScript = fmt.Sprintf(scriptTemplate, `ARGV[1] .. string.sub(word, 2)`)
 )
 
-// chaseScript's second key depends on what it reads from its first.
+// dependentKeyScript chooses its second key based on the value of its first key.
 const dependentKeyScript = `
 local found = redis.pcall('GET', ARGV[2])
 if type(found) == 'table' then return found end
 local target = ARGV[3 + #(found or '') % (#ARGV - 2)]
 return redis.pcall('APPEND', target, ARGV[1])`
 
-// historyLibrary has these scripts as functions.
+// historyLibrary provides declaredScript and computedScript as functions.
 var historyLibrary = fmt.Sprintf(`#!lua name=history
 redis.register_function('declared', function(KEYS, ARGV) %s end)
 redis.register_function('computed', function(KEYS, ARGV) %s end)`, declaredScript, computedScript)
@@ -367,7 +366,7 @@ func loadHistoryLibrary(t *testing.T, addr string) {
 	}
 }
 
-// scriptArgs returns the call of a script. Of every three clients one calls it as a function.
+// scriptArgs returns the command that runs o as a script. One client in three uses FCALL instead of EVAL.
 func (c *historyClient) scriptArgs(o operation) []any {
 	prefix, _, _ := strings.Cut(c.keys[0], ":")
 	prefix += ":"
@@ -424,8 +423,7 @@ func (c *historyClient) reply(cmd command, r *redis.Cmd) string {
 	return c.format(cmd, v)
 }
 
-// format writes a reply in the form of the model; the members of a set are put in
-// order.
+// format converts a reply to the model's format, sorting the members of a set.
 func (c *historyClient) format(cmd command, v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -446,7 +444,7 @@ func (c *historyClient) format(cmd command, v any) string {
 	}
 }
 
-// splitMSet sets the keys of an MSET one after the other.
+// splitMSet is a fault that sets the keys of an MSET one at a time.
 func splitMSet(c *historyClient, o operation) (string, bool) {
 	if o.kind != plain || o.commands[0].name != "MSET" {
 		return "", false
@@ -461,7 +459,7 @@ func splitMSet(c *historyClient, o operation) (string, bool) {
 	return ok, true
 }
 
-// splitExec runs the commands of a block one after the other.
+// splitExec is a fault that runs the commands of a transaction one at a time.
 func splitExec(c *historyClient, o operation) (string, bool) {
 	if o.kind != multiExec {
 		return "", false
@@ -474,7 +472,7 @@ func splitExec(c *historyClient, o operation) (string, bool) {
 	return array(replies), true
 }
 
-// oldReads answers each second GET of a key with what the first one answered.
+// staleReads is a fault that makes every second GET of a key return the previous GET's reply.
 func staleReads(c *historyClient, o operation) (string, bool) {
 	first := o.commands[0]
 	if o.kind != plain || first.name != "GET" {

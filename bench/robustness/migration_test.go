@@ -18,16 +18,16 @@ import (
 )
 
 var (
-	migrationSeed   = flag.Uint64("migration.seed", 0, "seed of the first round of TestMigration; 0 picks one")
-	migrationRounds = flag.Int("migration.rounds", 1, "rounds of TestMigration for each source")
+	migrationSeed   = flag.Uint64("migration.seed", 0, "seed of the first round of TestMigration (0 picks one at random)")
+	migrationRounds = flag.Int("migration.rounds", 1, "number of rounds of TestMigration per source")
 )
 
 var migrationSources = map[string]func(testing.TB, ...string) *target.Server{
 	"Redis7.0": target.StartRedis, "Redis8.8": target.StartRedis8, "Valkey9.1": target.StartValkey,
 }
 
-// TestMigration generates values of every Redis 7.0 type under random encoding limits on both sides, moves them in
-// every way that there is, and compares them through a client.
+// TestMigration generates values of every Redis 7.0 type under random encoding limits on both sides, transfers them by
+// every supported method, and compares them through a client.
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	first := *migrationSeed
@@ -54,11 +54,11 @@ func TestMigration(t *testing.T) {
 	}
 }
 
-// migration is a source and a node that TestMigration moves data between.
+// A migration holds the source and the node that TestMigration transfers data between.
 type migration struct {
 	*testing.T
 	source, node string
-	dir          string // of the source
+	dir          string // the source's data directory
 	random       generator
 }
 
@@ -93,7 +93,7 @@ func (m *migration) write(c *client.Conn, commands [][]string) {
 	}
 }
 
-// expect compares the keys of a server with a description by readAll.
+// expect compares the keys of a server with the output of readAll.
 func (m *migration) expect(how, addr string, f fidelity, want map[string]string) {
 	m.Helper()
 	got := readAll(m.T, addr, f)
@@ -120,7 +120,7 @@ func (m *migration) viaRDBFile() {
 	m.expect("RDB file", m.node, serialized, readAll(m.T, m.source, serialized))
 }
 
-// byDump moves every key to the node and back again.
+// viaDump copies every key to the node and back with DUMP and RESTORE.
 func (m *migration) viaDump() {
 	m.chooseLimits(m.node, encodingLimits)
 	want := readAll(m.T, m.source, serialized)
@@ -142,7 +142,7 @@ func (m *migration) viaDump() {
 	}
 }
 
-// byLiveImportAndAOF imports the source while it takes writes, and then the AOF that those writes have left.
+// viaLiveImportAndAOF imports the source while it is receiving writes, and then imports the resulting AOF.
 func (m *migration) viaLiveImportAndAOF() {
 	m.chooseLimits(m.node, encodingLimits)
 	must(m, m.source, "CONFIG", "SET", "appendonly", "yes")
@@ -170,14 +170,14 @@ func (m *migration) viaLiveImportAndAOF() {
 			}
 		}
 	})
-	troupeImport(m.T, m.node, 0, "follows each change", "redis://"+m.source, "--yes")
+	troupeImport(m.T, m.node, 0, "replicates every change", "redis://"+m.source, "--yes")
 	troupeImport(m.T, m.node, 0, "are equal", "check")
 	stop()
 	for range 3 {
 		m.write(writer, m.random.writes())
 	}
 	must(m, m.source, "CONFIG", "SET", "appendonly", "no")
-	troupeImport(m.T, m.node, 0, "pause of writes", "switch")
+	troupeImport(m.T, m.node, 0, "Writes were paused", "switch")
 	must(m, m.source, "CONFIG", "SET", "min-replicas-to-write", "0")
 	m.expect("live import", m.node, replicated, readAll(m.T, m.source, replicated))
 

@@ -13,12 +13,12 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// keysPerType is how many keys of each type a database has, so that random commands meet existing values.
+// keysPerType is the number of keys of each type per database. It is small so that random commands hit existing values.
 const keysPerType = 4
 
 var migrationDatabases = []string{"0", "1", "15"}
 
-// encodingLimits are the values that each side may have for the settings that choose an encoding.
+// encodingLimits lists the settings that select an encoding, each followed by the values that either side may use.
 var encodingLimits = [][]string{
 	{"hash-max-listpack-entries", "0", "5", "128", "512"},
 	{"hash-max-listpack-value", "0", "8", "64", "5000"},
@@ -31,7 +31,7 @@ var encodingLimits = [][]string{
 	{"hll-sparse-max-bytes", "0", "100", "3000"},
 }
 
-// sourceLimits are like encodingLimits, but for the source only. A server that is too old for one refuses it.
+// sourceLimits is like encodingLimits, but applies only to the source. Older servers reject some of these settings.
 var sourceLimits = [][]string{
 	{"set-max-listpack-entries", "0", "5", "128", "512"},
 	{"set-max-listpack-value", "0", "64", "5000"},
@@ -41,8 +41,8 @@ var sourceLimits = [][]string{
 	{"aof-use-rdb-preamble", "yes", "no"},
 }
 
-// writeCommands are the write commands of Redis 7.0. A word in braces is replaced at random, and a semicolon separates
-// commands that are sent together.
+// writeCommands lists the write commands of Redis 7.0. A placeholder in braces is replaced with a random value, and a
+// semicolon separates commands that are sent together.
 var writeCommands = strings.Split(`SET {string} {e}|SET {string} {e} EX {ttl}|SET {string} {e} XX KEEPTTL GET|SETNX {string} {e}
 SETEX {string} {ttl} {e}|PSETEX {string} 90000000 {e}|GETSET {string} {e}|GETDEL {string}|GETEX {string} EX {ttl}
 GETEX {string} PERSIST|APPEND {string} {e}|SETRANGE {string} {n} {e}|MSET {string} {e} {string} {e}|MSETNX {string} {e}
@@ -73,12 +73,12 @@ DEL {string}|UNLINK {list}|RENAME {hash} {hash}|RENAMENX {set} {set}|COPY {zset}
 MOVE {any} {db}|SELECT {db}|SWAPDB {db} {db}|SET brief {e} PX 1|PUBLISH channel {e}|SPUBLISH channel {e}
 EVAL redis.call('HINCRBYFLOAT',KEYS[1],'f',1.5)redis.call('SPOP',KEYS[2]) 2 {hash} {set}`, "\n")
 
-// generator makes random values and commands.
+// generator generates random values and commands.
 type generator struct{ *rand.Rand }
 
 func oneOf[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
-// integer returns a number near the border between two widths of integer encodings.
+// integer returns a number near the boundary between two integer encoding widths.
 func (g generator) integer() string {
 	border := int64(1)<<oneOf(g, 0, 4, 7, 12, 15, 23, 31, 62) + g.Int64N(5) - 2
 	return strconv.FormatInt(oneOf(g, border, -border, math.MaxInt64, math.MinInt64, g.Int64N(1000)), 10)
@@ -105,7 +105,7 @@ func (g generator) score() string {
 	return oneOf(g, random, random, g.integer(), oneOf(g, "inf", "-inf", "0", "0.1", "1e17", "1.7976931348623157e308", "3e-308"))
 }
 
-// expand returns the commands of a template. key, if it is not empty, stands for {key}.
+// expand returns the commands of a template, with key substituted for {key}.
 func (g generator) expand(template, key string) (commands [][]string) {
 	for command := range strings.SplitSeq(template, ";") {
 		args := strings.Fields(command)
@@ -204,7 +204,7 @@ func pipeline(c *client.Conn, commands ...[]string) ([]client.Value, error) {
 		}
 		text = append(text, client.Command(args...)...)
 	}
-	go func() { _ = c.SendRaw(text) }() // if it fails, so does a read
+	go func() { _ = c.SendRaw(text) }() // if the write fails, a read fails too
 	replies := make([]client.Value, len(commands))
 	for i := range replies {
 		var err error
@@ -215,13 +215,13 @@ func pipeline(c *client.Conn, commands ...[]string) ([]client.Value, error) {
 	return replies, nil
 }
 
-// fidelity says how much of a value a way of moving it preserves, between Redis servers too.
+// fidelity specifies how much of a value a transfer method preserves, even between two Redis servers.
 type fidelity int
 
 const (
 	// A rewritten AOF loses pending entries whose stream entry was deleted.
 	rewritten fidelity = iota
-	// Commands do not carry the bytes of a HyperLogLog, idle consumers, or the counters of groups and deliveries.
+	// Replicated commands do not preserve the bytes of a HyperLogLog, idle consumers, or group and delivery counters.
 	replicated
 	serialized
 )
@@ -259,7 +259,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	return all
 }
 
-// describeValue returns lines that are equal for equal values, whatever server has them.
+// describeValue returns a canonical description of a value that is independent of the server.
 func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines []string) {
 	switch kind {
 	case "string":
@@ -278,7 +278,8 @@ func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines
 				if err != nil {
 					t.Fatal(err)
 				}
-				value = fmt.Sprint(score + 0) // the sum has no negative zero, which Redis keeps only in some encodings
+				// Adding 0 removes negative zero, which Redis preserves only in some encodings.
+				value = fmt.Sprint(score + 0)
 			}
 			lines = append(lines, quoteReply(pair[0])+" "+value)
 		}

@@ -15,20 +15,18 @@ const (
 	historyClients = 8
 )
 
-// state is the whole of what the clients of a history can see: the values of its
-// keys, and what each client watches. It is a value that can be compared and
-// copied, as porcupine asks.
+// state is everything that the clients of a history can observe: the values of the keys and each client's watched keys.
+// It can be compared and copied, as porcupine requires.
 //
-// A value is its type and its elements, each ended by a zero byte: "" is no key,
-// "s12\x00" a string, "lb\x00a\x00" a list from its head, "Sa\x00b\x00" a set in
-// order of its members.
+// A value is encoded as a type byte followed by its elements, each terminated by a zero byte. For example, "" is a
+// missing key, "s12\x00" is a string, "lb\x00a\x00" is a list starting from its head, and "Sa\x00b\x00" is a set with
+// sorted members.
 type state struct {
 	values [historyKeys]string
 	watch  [historyClients]watchSet
 }
 
-// watching is a bit for each key that a client watches, and spoilt once one of
-// them was touched.
+// A watchSet has one bit for each key that a client watches. The watchDirty bit is set once any of them is modified.
 type watchSet uint8
 
 const watchDirty watchSet = 1 << 7
@@ -39,8 +37,8 @@ const (
 	setType    = 'S'
 )
 
-// Replies as the model and the clients write them: what go-redis tells apart, in
-// one form for both protocols.
+// The model and the clients use these canonical replies, which are the same in both protocols and distinguish only what
+// go-redis does.
 const (
 	ok        = "OK"
 	null      = "nil"
@@ -53,15 +51,14 @@ func integer(n int) string { return strconv.Itoa(n) }
 
 func array(replies []string) string { return "[" + strings.Join(replies, " ") + "]" }
 
-// command is one command of a history: key i of its keys is the history's key
-// keys[i].
+// A command is one command in a history. Its keys are indexes into the history's keys.
 type command struct {
 	name string
 	keys []int
 	args []string
 }
 
-// words is the command as a client sends it.
+// argv returns the command as a client sends it.
 func (c command) argv(key func(int) string) []string {
 	w := []string{c.name}
 	for i, k := range c.keys {
@@ -82,21 +79,21 @@ func (c command) String() string {
 	return strings.Join(c.argv(func(k int) string { return "k" + integer(k) }), " ")
 }
 
-// kind is the way in which an operation's commands are run.
+// kind specifies how the commands of an operation are run.
 type kind int
 
 const (
-	plain        kind = iota // one command
+	plain        kind = iota // a single command
 	multiExec                // MULTI, commands, EXEC
-	declaredKeys             // a script that runs the commands, with its keys declared
-	computedKeys             // the same, but the script makes the names of its keys
-	dependentKey             // a script whose second key depends on what it finds in the first
-	watch                    // WATCH of the keys of the first command
+	declaredKeys             // a script that declares its keys
+	computedKeys             // a script that computes its key names
+	dependentKey             // a script whose second key depends on the value of the first
+	watch                    // WATCH on the keys of the first command
 )
 
 var kindNames = []string{"", "EXEC ", "EVAL ", "EVAL (computed keys) ", "EVAL (keys from values) ", "WATCH "}
 
-// operation is what takes effect at one moment.
+// An operation is a unit that takes effect atomically.
 type operation struct {
 	client   int
 	kind     kind
@@ -111,7 +108,7 @@ func (o operation) String() string {
 	return fmt.Sprintf("%d: %s%s", o.client, kindNames[o.kind], strings.Join(all, "; "))
 }
 
-// model is one Redis, and what it answers.
+// model is the sequential specification of a single Redis server.
 var model = porcupine.Model{
 	Init: func() any { return state{} },
 	Step: func(s, input, output any) (bool, any) {
@@ -158,7 +155,7 @@ func (s *state) run(o operation) string {
 	return array(replies)
 }
 
-// chase appends to the key that the length of the first key's value chooses.
+// appendToDependentKey appends to a key that is selected by the length of the first key's value.
 func (s *state) appendToDependentKey(c command) string {
 	v := s.values[c.keys[0]]
 	if isWrongType(v, stringType) {
@@ -170,7 +167,7 @@ func (s *state) appendToDependentKey(c command) string {
 
 func (s *state) do(c command) string { return commandModels[c.name](s, c.keys, c.args) }
 
-// set makes v the value of key k; whoever watches the key finds it touched.
+// set stores v in key k and marks every client that watches k as dirty.
 func (s *state) set(k int, v string) {
 	s.values[k] = v
 	for i, w := range s.watch {
@@ -191,7 +188,7 @@ func elements(v string) []string {
 	return strings.Split(strings.TrimSuffix(v[1:], "\x00"), "\x00")
 }
 
-// value is the state's form of elements; none are no key.
+// value encodes elements for the state. An empty collection is a missing key.
 func value(kind byte, elements ...string) string {
 	if len(elements) == 0 {
 		return ""
@@ -202,7 +199,7 @@ func value(kind byte, elements ...string) string {
 	return string(kind) + strings.Join(elements, "\x00") + "\x00"
 }
 
-// steps is what each command does to the state, and what it answers.
+// commandModels maps each command to a function that applies it to the state and returns its reply.
 var commandModels = map[string]func(s *state, k []int, args []string) string{
 	"GET": func(s *state, k []int, _ []string) string {
 		switch v := s.values[k[0]]; {
@@ -226,7 +223,7 @@ var commandModels = map[string]func(s *state, k []int, args []string) string{
 		n := 0
 		if v != "" {
 			var err error
-			// Redis takes an integer only as it would write it itself.
+			// Redis accepts an integer only in canonical form.
 			if n, err = strconv.Atoi(text(v)); err != nil || integer(n) != text(v) {
 				return notAnInt
 			}
@@ -429,7 +426,7 @@ func sinterstore(s *state, k []int, _ []string) string {
 	return integer(len(both))
 }
 
-// The checker must be able to fail: these histories are no Redis's.
+// TestModelRejectsIllegalHistories checks that the model can fail, by giving it histories that Redis could not produce.
 func TestModelRejectsIllegalHistories(t *testing.T) {
 	set := func(k int, v string) command { return command{name: "SET", keys: []int{k}, args: []string{v}} }
 	mset := command{name: "MSET", keys: []int{0, 1}, args: []string{"a", "a"}}
@@ -450,11 +447,11 @@ func TestModelRejectsIllegalHistories(t *testing.T) {
 	}{
 		{"in order", []event{op(0, 1, 2, ok, plain, set(0, "a")), op(1, 3, 4, "a", plain, get(0))}, porcupine.Ok},
 		{"stale read", []event{op(0, 1, 2, ok, plain, set(0, "a")), op(1, 3, 4, null, plain, get(0))}, porcupine.Illegal},
-		{"half an MSET", []event{op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a nil]", plain, mget)}, porcupine.Illegal},
-		{"an MSET that goes away again", []event{
+		{"partial MSET", []event{op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a nil]", plain, mget)}, porcupine.Illegal},
+		{"MSET that is visible and then disappears", []event{
 			op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a a]", plain, mget), op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
-		{"half an EXEC", []event{
+		{"partial EXEC", []event{
 			op(0, 1, 9, "[OK OK]", multiExec, set(0, "a"), set(1, "a")), op(1, 2, 3, "a", plain, get(0)), op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
 		{"EXEC after a watched key was touched", []event{

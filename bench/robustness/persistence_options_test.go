@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// TestPersistenceOptionsSurviveACrash starts a standalone node with each way of asking for persistence, and kills it.
+// TestPersistenceOptionsSurviveACrash starts a standalone node with each way of enabling persistence, kills it, and
+// checks that its data survives.
 func TestPersistenceOptionsSurviveACrash(t *testing.T) {
 	if _, err := target.Build(); err != nil { // The build needs the original working directory.
 		t.Fatal(err)
@@ -50,7 +51,7 @@ func TestAppendOnlyLeavesAForeignDataDirectoryAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeFile(t, filepath.Join(dir, "data"), "customers.csv", "")
-	expectStartupError(t, nil, []string{"--dir", dir, "--port", "0", "--console-port", "0"}, "not Troupe's")
+	expectStartupError(t, nil, []string{"--dir", dir, "--port", "0", "--console-port", "0"}, "do not belong to Troupe")
 }
 
 func TestPersistenceOptionsWithoutEffectAreReported(t *testing.T) {
@@ -58,8 +59,8 @@ func TestPersistenceOptionsWithoutEffectAreReported(t *testing.T) {
 	p := launch(t, nil, "--appendfsync", "always", "--port", "0", "--console-port", "0")
 	c := dial(t, p.addr(t))
 	if out := p.stdout.String(); !strings.Contains(out, "--appendfsync has no effect: appendonly is no") {
-		t.Errorf("the node says:\n%s", out)
+		t.Errorf("unexpected output:\n%s", out)
 	}
 	do(t, c, "CONFIG", "SET", "appendfsync", "everysec")
-	eventually(t, "a warning", func() bool { return strings.Contains(p.stderr.String(), "no effect on this node") })
+	eventually(t, "a warning", func() bool { return strings.Contains(p.stderr.String(), "no effect with appendonly no") })
 }

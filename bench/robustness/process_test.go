@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// A node that is told to stop answers what it has taken, closes every connection
-// whatever its client is doing, gives the port back and ends with 0.
+// TestStopsCleanly checks that on shutdown a node closes every connection regardless of its state, releases its port,
+// and exits with code 0.
 func TestStopsCleanly(t *testing.T) {
 	for _, method := range []struct {
 		name string
@@ -43,7 +43,7 @@ func TestStopsCleanly(t *testing.T) {
 			}
 			if c, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
 				_ = c.Close()
-				t.Error("the port still answers")
+				t.Error("the port still accepts connections")
 			}
 			if out := p.stderr.String(); out != "" {
 				t.Errorf("standard error: %s", out)
@@ -62,7 +62,7 @@ func sendSignal(t *testing.T, p *process, s syscall.Signal) {
 func clientsInEveryState(t *testing.T, addr string) map[string]*client.Conn {
 	t.Helper()
 	open := map[string]*client.Conn{}
-	for _, state := range []string{"idle", "in MULTI", "subscribed", "blocked", "half a command"} {
+	for _, state := range []string{"idle", "in MULTI", "subscribed", "blocked", "partial command"} {
 		open[state] = dial(t, addr)
 		do(t, open[state], "PING")
 	}
@@ -71,7 +71,7 @@ func clientsInEveryState(t *testing.T, addr string) map[string]*client.Conn {
 		t.Errorf("SUBSCRIBE: %s", got)
 	}
 	send(t, open["blocked"], "BLPOP", "nothing-here", "0")
-	if err := open["half a command"].SendRaw([]byte("*2\r\n$3\r\nGE")); err != nil {
+	if err := open["partial command"].SendRaw([]byte("*2\r\n$3\r\nGE")); err != nil {
 		t.Fatal(err)
 	}
 	awaitBlocked(t, addr, 1)
@@ -89,8 +89,7 @@ func expectClosed(t *testing.T, state string, c *client.Conn) {
 	}
 }
 
-// Replies that a client has received when the node stops are whole: the stream
-// ends between two replies.
+// TestStopsCleanlyUnderLoad checks that a shutdown never truncates a reply: each connection closes between two replies.
 func TestStopsCleanlyUnderLoad(t *testing.T) {
 	p := launch(t, manyLoops, "--port", "0")
 	addr := p.addr(t)
@@ -126,14 +125,14 @@ func TestStopsCleanlyUnderLoad(t *testing.T) {
 	wg.Wait()
 }
 
-// endOfStream tells a connection that was closed between replies from one that
-// stopped in the middle of one (io.ErrUnexpectedEOF).
+// endOfStream reports whether err means that the connection closed between replies, as opposed to in the middle of one
+// (io.ErrUnexpectedEOF).
 func endOfStream(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// expectRefusal runs troupe with what it must not accept: exit code 1, nothing on
-// standard output, and one line that names what is wrong; how troupe is used may follow.
+// expectStartupError runs troupe with invalid settings. It expects exit code 1, no standard output, and one error line
+// that contains all of mentions, optionally followed by a usage message.
 func expectStartupError(t *testing.T, env, args []string, mentions ...string) {
 	t.Helper()
 	p := launch(t, env, args...)
@@ -146,7 +145,7 @@ func expectStartupError(t *testing.T, env, args []string, mentions ...string) {
 	}
 	for _, m := range mentions {
 		if !strings.Contains(errs, m) {
-			t.Errorf("%v %v: the error does not say %q: %s", env, args, m, errs)
+			t.Errorf("%v %v: the error does not mention %q: %s", env, args, m, errs)
 		}
 	}
 }
@@ -163,7 +162,7 @@ func TestPortInUse(t *testing.T) {
 
 	c := dial(t, first.addr(t))
 	if got := do(t, c, "PING"); got != "+PONG" {
-		t.Errorf("the first node answers %s", got)
+		t.Errorf("the first node replied %s", got)
 	}
 }
 
@@ -178,9 +177,9 @@ func TestNextFreePort(t *testing.T) {
 	}
 	port, err := strconv.Atoi(text)
 	if err != nil || port <= defaultPort || port > defaultPort+100 {
-		t.Errorf("listens on port %s, where %d is taken", text, defaultPort)
+		t.Errorf("listening on port %s, want a port just above %d", text, defaultPort)
 	}
-	eventually(t, "the node says which port was taken", func() bool {
+	eventually(t, "the node to report the port that was in use", func() bool {
 		return strings.Contains(p.stdout.String(), strconv.Itoa(defaultPort))
 	})
 	do(t, dial(t, addr), "PING")
@@ -191,7 +190,7 @@ func TestSettingsFromEnvironment(t *testing.T) {
 	p := launch(t, []string{"TROUPE_PORT=0", "TROUPE_SHARDS=3", "TROUPE_REQUIREPASS=secret", "TROUPE_MAXCLIENTS=7"})
 	c := dial(t, p.addr(t))
 	if got := do(t, c, "GET", "x"); !strings.Contains(got, "NOAUTH") {
-		t.Errorf("TROUPE_REQUIREPASS: GET answers %s", got)
+		t.Errorf("TROUPE_REQUIREPASS: GET replied %s", got)
 	}
 	do(t, c, "AUTH", "secret")
 	if got := do(t, c, "CONFIG", "GET", "maxclients"); !strings.Contains(got, "7") {
@@ -200,7 +199,7 @@ func TestSettingsFromEnvironment(t *testing.T) {
 	if !strings.Contains(p.stdout.String(), "3 shards") {
 		t.Errorf("TROUPE_SHARDS:\n%s", p.stdout.String())
 	}
-	// A flag that is given wins over the environment: the taken port is not tried.
+	// A flag overrides the environment, so the occupied port is not tried.
 	second := launch(t, []string{"TROUPE_PORT=" + strconv.Itoa(free)}, "--port", "0")
 	do(t, dial(t, second.addr(t)), "PING")
 }
@@ -218,7 +217,7 @@ func TestHelp(t *testing.T) {
 		out := p.stdout.String()
 		for _, want := range flags {
 			if !strings.Contains(out, want) {
-				t.Errorf("%v does not tell of %s:\n%s", args, want, out)
+				t.Errorf("%v does not mention %s:\n%s", args, want, out)
 			}
 		}
 	}
@@ -237,7 +236,7 @@ func TestBadSettings(t *testing.T) {
 		{"maxclients", "0"},
 		{"maxclients", "1e9"},
 		{"log-level", "loud"},
-		{"bind", "192.0.2.1"}, // an address for documents, of no machine
+		{"bind", "192.0.2.1"}, // reserved for documentation, so no machine has it
 		{"enable-debug-command", "maybe"},
 	} {
 		t.Run(bad.flag+"="+bad.value, func(t *testing.T) {

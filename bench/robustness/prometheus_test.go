@@ -18,8 +18,9 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// queries are those of Grafana's dashboard 763 for redis_exporter (its repository's contrib folder), and the metrics that
-// dashboard 11835 reads: they must find series here, too. The load of the test makes each grow.
+// queries holds the queries of Grafana dashboard 763 for redis_exporter (from that repository's contrib directory) and
+// the metrics that dashboard 11835 reads. Each must return a series for Troupe, with a value that the test's load makes
+// positive.
 var queries = []string{
 	`max(max_over_time(redis_uptime_in_seconds{instance=~"$instance"}[10s]))`,
 	`sum(redis_connected_clients{instance=~"$instance"})`,
@@ -51,13 +52,13 @@ var queries = []string{
 	`redis_rdb_last_save_timestamp_seconds`,
 }
 
-// prometheus is a running Prometheus, Debian's.
+// prometheus is a running instance of Debian's Prometheus.
 type prometheus struct {
 	t    *testing.T
 	base string
 }
 
-// scrapes starts a Prometheus that asks these pages each second.
+// startPrometheus starts a Prometheus server that scrapes urls every second.
 func startPrometheus(t *testing.T, urls ...string) *prometheus {
 	t.Helper()
 	bin, err := exec.LookPath("prometheus")
@@ -84,7 +85,7 @@ func startPrometheus(t *testing.T, urls ...string) *prometheus {
 	return p
 }
 
-// sample is one series and its present value.
+// A sample is one series and its current value.
 type sample struct {
 	Metric map[string]string
 	Value  [2]any
@@ -96,7 +97,7 @@ func (s *sample) number() float64 {
 	return v
 }
 
-// query returns what Prometheus finds; nil, too, if it does not answer yet.
+// query returns the result of a Prometheus query. It returns nil if Prometheus is not ready yet.
 func (p *prometheus) query(expr string) []sample {
 	r, err := http.Get(p.base + "/api/v1/query?query=" + url.QueryEscape(strings.NewReplacer("$instance", ".*", "$job", "redis", "$__rate_interval", "1m").Replace(expr)))
 	if err != nil {
@@ -104,11 +105,12 @@ func (p *prometheus) query(expr string) []sample {
 	}
 	defer r.Body.Close()
 	var got struct{ Data struct{ Result []sample } }
-	_ = json.NewDecoder(r.Body).Decode(&got) // nothing is found then
+	_ = json.NewDecoder(r.Body).Decode(&got) // an error yields an empty result
 	return got.Data.Result
 }
 
-// TestPrometheus: dashboards that were made for redis_exporter find all they ask for, it moves under load, and agrees with INFO.
+// TestPrometheus checks that dashboards built for redis_exporter find all their metrics, that the metrics change under
+// load, and that they agree with INFO.
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -142,16 +144,16 @@ func TestPrometheus(t *testing.T) {
 		}
 		for end := time.Now().Add(waitTimeout); !found(); load() {
 			if time.Now().After(end) {
-				t.Errorf("no series with a value: %s", q)
+				t.Errorf("no series with a positive value: %s", q)
 				break
 			}
 		}
 		cli.ConfigSet(t.Context(), "maxmemory", "0")
 	}
 	cli.Del(t.Context(), "brief")
-	// Each node tells of its own keys, so that the sum is that of the cluster.
+	// Each node reports only its own keys, so the sum is the cluster total.
 	want := cli.DBSize(t.Context()).Val()
-	c.await("all keys in Prometheus", func() string {
+	c.await("Prometheus to count all keys", func() string {
 		for _, s := range p.query("sum(redis_db_keys)") {
 			if s.number() == float64(want) {
 				return ""
@@ -164,13 +166,14 @@ func TestPrometheus(t *testing.T) {
 		info, _ := v.Do(waitTimeout, "INFO", "keyspace")
 		own := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(urls[1], "http://")))
 		if len(own) != 1 || !strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", own[0].number())) {
-			t.Errorf("Prometheus has %v, INFO %s", own, info.Text)
+			t.Errorf("Prometheus reports %v, but INFO reports %s", own, info.Text)
 		}
 	}
 	checkDashboardAndRules(c, p)
 }
 
-// ownDashboardAndRules: each chart of `troupe metrics dashboard` has a series, and the rules hand on an alert of the cluster.
+// checkDashboardAndRules checks that every chart in troupe metrics dashboard has a series, and that the alerting rules
+// forward the cluster's alerts.
 func checkDashboardAndRules(c *cluster, p *prometheus) {
 	found := func(expr string) {
 		c.await(expr, func() string {
@@ -182,10 +185,11 @@ func checkDashboardAndRules(c *cluster, p *prometheus) {
 	}
 	charts := regexp.MustCompile(`"expr": (".*")`).FindAllStringSubmatch(outputOf(c.t, "metrics", "dashboard"), -1)
 	if len(charts) < 50 {
-		c.t.Errorf("the dashboard has %d charts", len(charts))
+		c.t.Errorf("the dashboard has only %d charts", len(charts))
 	}
 	for _, chart := range charts {
-		if expr, _ := strconv.Unquote(chart[1]); !strings.Contains(expr, "_size_bytes") { // of files, which these nodes have not
+		// File sizes are absent because these nodes have no persistence.
+		if expr, _ := strconv.Unquote(chart[1]); !strings.Contains(expr, "_size_bytes") {
 			found(expr)
 		}
 	}

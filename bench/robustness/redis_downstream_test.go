@@ -15,8 +15,9 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 )
 
-// TestReplicasFollowAnySequence: whatever clients send, a redis-server that follows three nodes has their keys, and so has a node
-// that follows a redis-server. Neither needs a second snapshot for that.
+// TestRedisReplicationRandomSequences runs random commands with replication in both directions: a redis-server follows
+// a three-node cluster, and a node follows a redis-server. Both followers must match their sources without a second
+// full sync.
 func TestRedisReplicationRandomSequences(t *testing.T) {
 	t.Parallel()
 	var addrs []string
@@ -30,24 +31,25 @@ func TestRedisReplicationRandomSequences(t *testing.T) {
 	const defaultCount = 8
 	sequences.TestWith(t, source, addrs, defaultCount, func(seq sequences.Sequence) (after func()) {
 		for _, setting := range append([][2]string{{"hll-sparse-max-bytes", "3000"}}, seq.Setup...) {
-			if setting[0] == "hll-sparse-max-bytes" { // which decides the bytes of a value
+			if setting[0] == "hll-sparse-max-bytes" { // this setting affects the bytes of a value
 				must(t, downstream, "CONFIG", "SET", setting[0], setting[1])
 				must(t, importing, "CONFIG", "SET", setting[0], setting[1])
 			}
 		}
 		return func() {
-			awaitEqual(t, fmt.Sprint("out, seed ", seq.Seed), downstream, addrs[0])
-			awaitEqual(t, fmt.Sprint("in, seed ", seq.Seed), importing, source)
+			awaitEqual(t, fmt.Sprint("downstream, seed ", seq.Seed), downstream, addrs[0])
+			awaitEqual(t, fmt.Sprint("import, seed ", seq.Seed), importing, source)
 			troupeImport(t, importing, 0, "are equal", "check")
 		}
 	})
 	if st := importStatus(t, importing); st.Syncs != 1 || infoField(t, downstream, "master_replid") != id {
-		t.Errorf("a replica has synchronized again; the import: %+v", st)
+		t.Errorf("a follower needed a second full sync; import status: %+v", st)
 	}
 }
 
-// TestRedisReplicatesCluster: a redis-server follows three nodes under load, over a link that breaks, a move and a failover. It
-// never shows half of a transaction, nor does a file of redis-cli --rdb, and it is equal in the end.
+// TestRedisReplicatesCluster has a redis-server follow a three-node cluster under load, through broken connections, a
+// shard move and a failover. Neither that server nor a file from redis-cli --rdb may show a partial transaction, and
+// the final data must match.
 func TestRedisReplicatesCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withDebug...)
@@ -74,7 +76,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	loaded := startRedis(t, "--dir", dir).Addr
 	awaitField(t, loaded, "loading", "0")
 	if checkBalances(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
-		t.Error("the file lacks keys")
+		t.Error("the RDB file is missing keys")
 	}
 	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c", "RENAME {l}hash d", "FUNCTION FLUSH"} {
 		first.mustDo(strings.Fields(line)...)
@@ -82,7 +84,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	for _, stop := range stops {
 		stop()
 	}
-	awaitEqual(t, "after broken links", replica.Addr, first.addr())
+	awaitEqual(t, "after broken connections", replica.Addr, first.addr())
 	first.mustDo("DEL", "a", "b", "c", "d", "{l}set", "{l}zset", "{l}list", "{l}stream")
 
 	stop := startWriters(t, first.client(2), true)
@@ -93,7 +95,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	}
 	first.mustDo("TROUPE", "MOVE", "0", to.name)
 	auditUntil(synced, 2)
-	c.await("copies of all shards", func() string {
+	c.await("all shards to be replicated", func() string {
 		if len(first.mustStatus().Moves) > 0 || infoField(t, first.addr(), "troupe_replicas_in_sync") != "2" {
 			return "not yet"
 		}
@@ -106,7 +108,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	awaitEqual(t, "after a failover", replica.Addr, first.addr())
 }
 
-// TestPropagatesAsRedis: the replication stream has the commands that a redis-server's has.
+// TestPropagationMatchesRedis checks that the replication stream contains the same commands as that of redis-server.
 func TestPropagationMatchesRedis(t *testing.T) {
 	t.Parallel()
 	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIREAT b 4000000000|EXPIRE b -1
@@ -146,11 +148,12 @@ func TestPropagationMatchesRedis(t *testing.T) {
 		}
 	}
 	if want, got := streamOf(startRedis(t).Addr), streamOf(startNode(t).Addr); got != want {
-		t.Errorf("redis-server propagates:%s\nand Troupe:%s", want, got)
+		t.Errorf("redis-server propagated:%s\nTroupe propagated:%s", want, got)
 	}
 }
 
-// TestWaitCountsRedisReplica: a replica that WAIT counts has the write, also the removal of keys that were evicted.
+// TestWaitCountsRedisReplica checks that a downstream server counted by WAIT has received the write, and that evictions
+// are propagated to it.
 func TestWaitCountsRedisReplica(t *testing.T) {
 	t.Parallel()
 	node, replica := startNode(t, withDebug...).Addr, startRedis(t).Addr
@@ -159,20 +162,20 @@ func TestWaitCountsRedisReplica(t *testing.T) {
 	for i := range 10 {
 		must(t, node, "MSET", "a", strconv.Itoa(i), "b", "x")
 		if n, got := must(t, node, "WAIT", "1", "0"), must(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
-			t.Fatalf("WAIT says %s, and the replica has %s for %d", n.Text, got.Text, i)
+			t.Fatalf("WAIT returned %s, but the downstream server has %s, want %d", n.Text, got.Text, i)
 		}
 	}
 	must(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
 	eventuallySlow(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
 	if now := infoField(t, replica, "master_replid"); now != id {
-		t.Errorf("the replica follows the stream %s, not %s", now, id)
+		t.Errorf("the downstream server has replication ID %s, want %s", now, id)
 	}
 }
 
-// TestRedisCliAsReplica: redis-cli --replica asks for no keys, and prints the changes.
+// TestRedisCliAsReplica checks that redis-cli --replica, which requests no snapshot data, prints the changes.
 func TestRedisCliAsReplica(t *testing.T) {
 	t.Parallel()
-	startRedis(t) // which comes with redis-cli, or the test is skipped
+	startRedis(t) // skips the test unless Redis, and therefore redis-cli, is installed
 	n := startCluster(t, 1).nodes[0]
 	file, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
@@ -184,7 +187,7 @@ func TestRedisCliAsReplica(t *testing.T) {
 	if err := cli.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cli.Wait() }) // it is killed
+	t.Cleanup(func() { _ = cli.Wait() }) // the test's context kills it
 	eventuallySlow(t, "a change", func() bool {
 		n.mustDo("SET", "k", "v")
 		out, _ := os.ReadFile(file.Name())

@@ -13,15 +13,15 @@ import (
 )
 
 var (
-	importKeys  = flag.Int("import.keys", 0, "how many keys TestImportSpeed imports; 0: it does not run")
-	importNodes = flag.Int("import.nodes", 1, "into how many nodes")
+	importKeys  = flag.Int("import.keys", 0, "number of keys that TestImportSpeed imports (0 skips the test)")
+	importNodes = flag.Int("import.nodes", 1, "number of nodes that TestImportSpeed imports into")
 )
 
-// TestImportSpeed imports from a redis-server under 20,000 writes a second, after a redis-server as its replica. It reports
-// times, and judges only that nothing is lost.
+// TestImportSpeed imports from a redis-server that is receiving 20,000 writes per second, after syncing a Redis replica
+// as a baseline. It logs the timings, and fails only if data is lost.
 func TestImportSpeed(t *testing.T) {
 	if *importKeys == 0 {
-		t.Skip("a measurement: give -import.keys")
+		t.Skip("set -import.keys to run this benchmark")
 	}
 	source := startRedis(t, "--client-output-buffer-limit", "replica 1gb 0 0").Addr
 	if _, err := dial(t, source).Do(syncTimeout, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key", "32"); err != nil {
@@ -40,19 +40,19 @@ func TestImportSpeed(t *testing.T) {
 		t.Logf("%s: %.1f s, CPU %.1f s", what, time.Since(start).Seconds(), cpuSeconds(t, addrs)-cpu)
 	}
 	replica := startRedis(t)
-	measure("redis-server syncs", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
+	measure("redis-server sync", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
 	replica.Kill()
-	measure("Troupe imports", addrs, func() { troupeImport(t, addrs[0], 0, "follows", "redis://"+source) })
-	measure("the check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
+	measure("Troupe import", addrs, func() { troupeImport(t, addrs[0], 0, "follows", "redis://"+source) })
+	measure("import check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
 	t.Log(troupeImport(t, addrs[0], 0, "Switched", "switch"))
 	n := <-written
-	t.Logf("%.0f writes a second", float64(n*steadyBatch)/time.Since(start).Seconds())
+	t.Logf("%.0f writes per second", float64(n*steadyBatch)/time.Since(start).Seconds())
 	expectReply(t, addrs[0], fmt.Sprintf(`"%d"`, n), "GET", "batches")
 }
 
 const steadyBatch, steadyInterval = 100, 5 * time.Millisecond
 
-// writeSteadily writes batches until one is refused, and returns how many were not.
+// writeSteadily writes batches at a fixed rate until one is rejected, and returns the number that succeeded.
 func writeSteadily(c *client.Conn) (batches int) {
 	for start := time.Now(); ; batches++ {
 		time.Sleep(time.Until(start.Add(time.Duration(batches) * steadyInterval)))
@@ -60,7 +60,7 @@ func writeSteadily(c *client.Conn) (batches int) {
 		for range steadyBatch - 1 {
 			text = fmt.Appendf(text, "SET key:%d %032d\r\n", rand.IntN(*importKeys), batches)
 		}
-		_ = c.SendRaw(append(text, "INCR batches\r\n"...)) // else no reply comes
+		_ = c.SendRaw(append(text, "INCR batches\r\n"...)) // if the write fails, the read below fails too
 		for range steadyBatch {
 			if v, err := c.Read(syncTimeout); err != nil || v.Kind == client.Error {
 				return batches

@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// troupeImport runs `troupe import` for a node, and expects an exit code and a text in what it says.
+// troupeImport runs troupe import against a node, and checks its exit code and that its output contains wantText.
 func troupeImport(t *testing.T, addr string, code int, wantText string, args ...string) (text string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(addr)
@@ -30,7 +30,7 @@ func troupeImport(t *testing.T, addr string, code int, wantText string, args ...
 	}
 	got := p.exitCode(t)
 	if text = p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), wantText) {
-		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, wantText, text)
+		t.Fatalf("troupe import %v exited with %d, want %d and %q:\n%s", args, got, code, wantText, text)
 	}
 	return text
 }
@@ -43,10 +43,10 @@ func importStatus(t *testing.T, addr string) (st upstream.Status) {
 	return st
 }
 
-// awaitSync waits until an import follows, after it has copied all keys so often or more.
+// awaitSync waits until an import is following its source and has completed at least syncs full syncs.
 func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
-	eventuallySlow(t, "an import that follows", func() bool {
+	eventuallySlow(t, "the import to follow its source", func() bool {
 		st := importStatus(t, addr)
 		return st.Phase == upstream.Following && st.Syncs >= syncs
 	})
@@ -55,11 +55,12 @@ func awaitSync(t *testing.T, addr string, syncs int) {
 func expectReply(t *testing.T, addr, part string, args ...string) {
 	t.Helper()
 	if got := do(t, dial(t, addr), args...); !strings.Contains(got, part) {
-		t.Errorf("%q: %s, expected %s", args, got, part)
+		t.Errorf("%q: got %s, want %s", args, got, part)
 	}
 }
 
-// TestImport is README's way in, under load and over a link that breaks: no acknowledged write is lost, none is there twice.
+// TestImport follows the documented migration procedure, under load and over an unreliable connection. No acknowledged
+// write may be lost or applied twice.
 func TestImport(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, withDebug...).nodes
@@ -74,9 +75,9 @@ func TestImport(t *testing.T) {
 	_ = blocked.SendRaw([]byte("BLPOP list1 0\r\n"))
 	troupeImport(t, first, 1, "WRONGPASS", "redis://mover:wrong@"+source)
 	troupeImport(t, first, 1, "--yes", from)
-	troupeImport(t, first, 0, "follows each change", from, "--yes")
+	troupeImport(t, first, 0, "replicates every change", from, "--yes")
 	if v, err := blocked.Read(waitTimeout); v.Kind != client.Error {
-		t.Errorf("a client that was blocked gets %s %v", v.Format(), err)
+		t.Errorf("a blocked client got %s %v, want an error", v.Format(), err)
 	}
 	for _, key := range accounts {
 		expectReply(t, other, "READONLY", "SET", key, "1")
@@ -86,20 +87,20 @@ func TestImport(t *testing.T) {
 
 	link.meanBytes.Store(8_000)
 	reader := dial(t, other)
-	eventuallySlow(t, "links that go on", func() bool {
+	eventuallySlow(t, "the import to resume repeatedly", func() bool {
 		checkBalances(t, reader)
 		return importStatus(t, other).Resumes >= 10
 	})
 	link.meanBytes.Store(0)
 	writer := dial(t, source)
 	do(t, writer, "SET", "mended", "1")
-	eventuallySlow(t, "a link that lasts", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
+	eventuallySlow(t, "a stable connection", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
 	awaitSync(t, other, 1)
 	troupeImport(t, other, 0, "are equal", "check")
-	troupeImport(t, first, 0, "pause of writes", "switch")
+	troupeImport(t, first, 0, "Writes were paused", "switch")
 	expectReply(t, source, "NOREPLICAS", "SET", "late", "1")
 	if want, got := stop(), must(t, other, "GET", "counter"); string(got.Text) != fmt.Sprint(want) {
-		t.Errorf("the source has acknowledged %d increments, and the counter is %s", want, got.Text)
+		t.Errorf("the source acknowledged %d increments, but the counter is %s", want, got.Text)
 	}
 	awaitEqual(t, "after the switch", other, source)
 	for _, n := range nodes {
@@ -107,8 +108,8 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// TestImportNeverDiffersSilently: a check finds each kind of difference, a stream that is lost is replaced by a snapshot, and a
-// command that fails ends the import.
+// TestImportDetectsDivergence checks that troupe import check finds every kind of difference, that a lost replication
+// stream triggers a full sync, and that a failed command stops the import.
 func TestImportDetectsDivergence(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
@@ -132,16 +133,16 @@ func TestImportDetectsDivergence(t *testing.T) {
 
 	run(node, "SET l text")
 	run(source, "RPUSH l c")
-	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
-	troupeImport(t, node, 1, `"RPUSH l" has failed here: WRONGTYPE`, "status")
-	troupeImport(t, node, 1, "does not follow", "switch")
+	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	troupeImport(t, node, 1, `"RPUSH l" failed on this cluster: WRONGTYPE`, "status")
+	troupeImport(t, node, 1, "is not currently following", "switch")
 	awaitField(t, node, "master_link_status", "down")
-	troupeImport(t, node, 0, "takes writes", "stop")
+	troupeImport(t, node, 0, "accepts writes", "stop")
 	expectReply(t, node, "master", "ROLE")
 }
 
-// TestImportingNodeDies: the others say that the link is down. An import that is ended meanwhile does not begin again when the
-// node comes back with the settings that it had.
+// TestImportingNodeDies kills the importing node and checks that the other nodes report the link as down. If the import
+// is stopped in the meantime, it must not resume when the node restarts with its old settings.
 func TestImportingNodeDies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -157,8 +158,8 @@ func TestImportingNodeDies(t *testing.T) {
 	awaitField(t, other, "troupe_replicas_in_sync", "2")
 	victim.kill()
 	awaitField(t, other, "master_link_status", "down")
-	troupeImport(t, other, 1, "stands still", "status")
-	troupeImport(t, other, 0, "takes writes", "stop")
+	troupeImport(t, other, 1, "is stalled", "status")
+	troupeImport(t, other, 0, "accepts writes", "stop")
 	writer := dial(t, other)
 	eventuallySlow(t, "a write", func() bool { return strings.Contains(do(t, writer, "SET", "k", "2"), "OK") })
 	c.start(victim)
@@ -167,7 +168,7 @@ func TestImportingNodeDies(t *testing.T) {
 	expectReply(t, other, `"2"`, "GET", "k")
 }
 
-// TestImportRedisCluster imports three masters under load, between which a slot moves meanwhile.
+// TestImportRedisCluster imports from three masters under load, while a slot migrates between them.
 func TestImportRedisCluster(t *testing.T) {
 	t.Parallel()
 	var masters, ids []string
@@ -185,17 +186,17 @@ func TestImportRedisCluster(t *testing.T) {
 	node := startNode(t, withDebug...).Addr
 	for _, addr := range masters {
 		c := dial(t, addr)
-		eventuallySlow(t, "a Redis Cluster", func() bool {
+		eventuallySlow(t, "the Redis Cluster to be ready", func() bool {
 			v, _ := c.Do(waitTimeout, "CLUSTER", "INFO")
 			return bytes.Contains(v.Text, []byte("cluster_state:ok"))
 		})
 	}
 	stop := startWriters(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: waitTimeout}), false)
-	const key, keySlot = "b", "3300" // of the first master
+	const key, keySlot = "b", "3300" // served by the first master
 	must(t, masters[0], "SET", key, "moves")
 	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
 	must(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
-	eventuallySlow(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
+	eventuallySlow(t, "the import to resume", func() bool { return importStatus(t, node).Resumes > 0 })
 
 	host, port, _ := net.SplitHostPort(masters[2])
 	must(t, masters[2], "CLUSTER", "SETSLOT", keySlot, "IMPORTING", ids[0])
@@ -206,12 +207,13 @@ func TestImportRedisCluster(t *testing.T) {
 	}
 	awaitSync(t, node, 2)
 	troupeImport(t, node, 0, "are equal", "check")
-	troupeImport(t, node, 0, "pause of writes", "switch")
+	troupeImport(t, node, 0, "Writes were paused", "switch")
 	stop()
 	awaitEqual(t, "after the switch", node, masters...)
 }
 
-// TestImportFiles: RDB files and AOFs of each form. Keys do not expire while an AOF is read, as later commands may prolong them.
+// TestImportFiles imports RDB files and AOFs in every format. Keys must not expire while an AOF is being read, because
+// later commands may extend their TTL.
 func TestImportFiles(t *testing.T) {
 	t.Parallel()
 	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
@@ -247,7 +249,7 @@ func TestImportFiles(t *testing.T) {
 	}
 	try([]byte("hello"), 1, "neither an RDB file nor an AOF")
 	try(whole[:len(whole)-20], 1, "ends too early; the cluster's data is unchanged")
-	try(aof("CONFIG SET requirepass mine"), 1, "writes nothing")
-	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was left out")
+	try(aof("CONFIG SET requirepass mine"), 1, "is not a write command")
+	try(aof("SET k 1 PXAT 1000|INCR k|PEXPIREAT k 2000|PERSIST k|MULTI|INCR k"), 0, "was skipped")
 	expectReply(t, node, "3", "INCR", "k")
 }

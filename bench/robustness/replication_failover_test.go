@@ -14,9 +14,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-var kills = flag.Int("kills", 4, "how many nodes TestCopiesOutliveKills kills, one after the other")
+var kills = flag.Int("kills", 4, "number of nodes that TestFailoverKeepsAcknowledgedWrites kills, one at a time")
 
-// keptTwice starts a cluster of so many nodes that has so many keys, each with a copy, on disk.
+// startPersistentReplicated starts a persistent cluster with a replication factor of 2 and stores the given number of
+// keys.
 func startPersistentReplicated(t *testing.T, nodes, keys int, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, nodes, append([]string{"--replication-factor", "2"}, flags...)...)
@@ -30,10 +31,10 @@ func startPersistentReplicated(t *testing.T, nodes, keys int, flags ...string) *
 	return c
 }
 
-// inSync waits until each of these nodes has as many copies of its data as there are to be.
+// awaitInSync waits until the first of nodes reports that all data is fully replicated.
 func (c *cluster) awaitInSync(nodes ...*node) {
 	c.t.Helper()
-	c.await("copies in sync", func() string {
+	c.await("replicas to be in sync", func() string {
 		st, err := nodes[0].status()
 		if err != nil {
 			return err.Error()
@@ -42,7 +43,7 @@ func (c *cluster) awaitInSync(nodes ...*node) {
 	})
 }
 
-// copied starts a cluster whose shards have two copies.
+// startReplicated starts a cluster with a replication factor of 2 and waits until its replicas are in sync.
 func startReplicated(t *testing.T, nodes int) *cluster {
 	t.Helper()
 	c := startCluster(t, nodes, "--replication-factor", "2")
@@ -50,8 +51,8 @@ func startReplicated(t *testing.T, nodes int) *cluster {
 	return c
 }
 
-// TestCopiesOutliveKills: nodes are killed under load, one after the other, and started again. Nothing is lost that was
-// acknowledged, no transaction is torn, and no key is refused.
+// TestFailoverKeepsAcknowledgedWrites kills and restarts nodes one at a time under load. No acknowledged write may be
+// lost, and no transaction may be partially applied.
 func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 0)
@@ -65,7 +66,7 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 			killAndMeasureFailover(c, victim)
 		} else {
 			victim.kill()
-			time.Sleep(rand.N(3 * time.Second)) // others may take over when the node is back
+			time.Sleep(rand.N(3 * time.Second)) // the restart may race with the failover
 		}
 		victim.start()
 		victim.awaitStart()
@@ -76,8 +77,8 @@ func TestFailoverKeepsAcknowledgedWrites(t *testing.T) {
 	}
 }
 
-// killAndTime kills a node, and returns once its keys take writes again. It logs how long that took, and the longest time that a write
-// of a key of another node has taken meanwhile, with its repetitions.
+// killAndMeasureFailover kills a node and returns once its keys accept writes again. It logs how long that took, and
+// the highest write latency, including retries, for keys on other nodes in the meantime.
 func killAndMeasureFailover(c *cluster, victim *node) {
 	leader, _ := c.awaitLeader()
 	keys := map[*node]string{}
@@ -112,13 +113,14 @@ func killAndMeasureFailover(c *cluster, victim *node) {
 	took := time.Since(killed)
 	done.Store(true)
 	probes.Wait()
-	c.t.Logf("its keys take writes again after %.2f s, those of others within %.2f s; it led the catalog: %v", took.Seconds(), slices.Max(longest).Seconds(), victim == leader)
+	c.t.Logf("failover took %.2f s; writes to other nodes took up to %.2f s; victim was catalog leader: %v", took.Seconds(), slices.Max(longest).Seconds(), victim == leader)
 }
 
-var doubleFailures = flag.Int("doubles", 1, "how often TestHeirDies kills two nodes")
+var doubleFailures = flag.Int("doubles", 1, "number of double failures in TestFailoverSurvivesSecondFailure")
 
-// TestHeirDies: with three copies a node is killed under load, and then the one that takes over from it: the first time as soon as it
-// has, later up to three seconds after the first. Nothing is lost.
+// TestFailoverSurvivesSecondFailure kills a primary under load and then the replica that is promoted in its place, with
+// a replication factor of 3. Rounds alternate between killing the replica right after its promotion and up to three
+// seconds after the primary. No data may be lost.
 func TestFailoverSurvivesSecondFailure(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5, "--replication-factor", "3")
@@ -143,7 +145,7 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 		ring[1].kill()
 		c.awaitServed(ring[2], key)
 		if got := ring[2].mustDo("EXISTS", key); got != "1" {
-			t.Fatal("a key of the first node is lost")
+			t.Fatal("a key of the first killed node was lost")
 		}
 		c.start(ring[:2]...)
 		l.stop()
@@ -153,11 +155,11 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 	}
 }
 
-// TestCopiesServeOn: a node is killed, or stands still for longer than its lease; its keys are served on by others, also to
-// clients that were blocked, and the history is that of one Redis.
+// TestFailoverIsLinearizable kills a node or pauses it for longer than its lease. Other nodes must serve its keys,
+// including to blocked clients, and the history must be linearizable.
 func TestFailoverIsLinearizable(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"the leader of the catalog is killed", "a follower is killed", "a follower stands still"} {
+	for _, scenario := range []string{"the catalog leader is killed", "a follower is killed", "a follower is paused"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := startReplicated(t, 3)
@@ -167,17 +169,17 @@ func TestFailoverIsLinearizable(t *testing.T) {
 			}
 			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
 			time.Sleep(warmUp)
-			if scenario == "a follower stands still" {
+			if scenario == "a follower is paused" {
 				victim.signal(syscall.SIGSTOP)
 			} else {
 				victim.kill()
 			}
 			failed := time.Now()
 			c.awaitServed(others[0], q.keys[0])
-			t.Logf("served again after %v", time.Since(failed))
+			t.Logf("keys were available again after %v", time.Since(failed))
 			time.Sleep(warmUp)
-			if scenario == "a follower stands still" {
-				victim.signal(syscall.SIGCONT) // it starts anew
+			if scenario == "a follower is paused" {
+				victim.signal(syscall.SIGCONT) // it restarts as a new incarnation
 			} else {
 				victim.start()
 				victim.awaitStart()
@@ -186,14 +188,16 @@ func TestFailoverIsLinearizable(t *testing.T) {
 			c.awaitInSync(c.nodes...)
 			time.Sleep(warmUp)
 			q.check(t)
-			if limit := len(q.history) / 20; q.rejected > limit { // some, if the machine has kept a node from its lease
-				t.Errorf("%d commands were refused", q.rejected)
+			// Allow a few, because an overloaded machine can delay a lease renewal.
+			if limit := len(q.history) / 20; q.rejected > limit {
+				t.Errorf("%d commands were rejected", q.rejected)
 			}
 		})
 	}
 }
 
-// TestWatchOverFailover: a client that watches keys of a node that dies gets no error, and its EXEC does not pass over a change.
+// TestWatchAcrossFailover checks that a client that watches a key on a failed node gets no error, and that its EXEC
+// does not miss a change.
 func TestWatchAcrossFailover(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 3)
@@ -211,20 +215,20 @@ func TestWatchAcrossFailover(t *testing.T) {
 	failed := exec()
 	do(t, client, "WATCH", key)
 	if again := exec(); failed != "*-1" || again != "*1 [:2]" {
-		t.Errorf("EXEC answers %s, and the next one %s", failed, again)
+		t.Errorf("EXEC replied %s, and the next EXEC replied %s", failed, again)
 	}
 }
 
-// lacksCopies returns what copies a cluster does not have yet, "": it has all.
+// missingReplicas describes the first missing replica in st. It returns "" if the cluster is fully replicated.
 func missingReplicas(st *session.ClusterStatus) string {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; !n.Witness && (len(n.InSync) < st.ReplicationFactor-1 || len(n.Syncing) > 0) {
-			return fmt.Sprintf("%s is copied by %v, and is to be by %v", n.Name, n.InSync, n.Syncing)
+			return fmt.Sprintf("%s has in-sync replicas %v and syncing replicas %v", n.Name, n.InSync, n.Syncing)
 		}
 	}
 	for i := range st.Shards {
 		if st.Shards[i].UnderReplicated {
-			return fmt.Sprintf("shard %d has one copy", i)
+			return fmt.Sprintf("shard %d is under-replicated", i)
 		}
 	}
 	return ""

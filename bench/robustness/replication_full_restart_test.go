@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestCopiesAllEnd: all nodes of a cluster with copies end at once, by a signal or kill -9, and are back with their keys when they are
-// started again.
+// TestReplicatedClusterSurvivesFullRestart stops all nodes of a replicated cluster at once, with SIGTERM and with
+// SIGKILL, and checks that all keys are present after a restart.
 func TestReplicatedClusterSurvivesFullRestart(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -20,11 +20,11 @@ func TestReplicatedClusterSurvivesFullRestart(t *testing.T) {
 		for _, n := range c.nodes {
 			<-n.done
 		}
-		t.Logf("%v: all have ended after %v", s, time.Since(start))
+		t.Logf("%v: all nodes exited after %v", s, time.Since(start))
 		c.start(c.nodes...)
-		t.Logf("all serve after %v", time.Since(start))
+		t.Logf("all nodes are serving after %v", time.Since(start))
 		if got, err := c.nodes[1].client(1).DBSize(t.Context()).Result(); err != nil || got != keys {
-			t.Errorf("after %v there are %d keys of %d (%v)", s, got, keys, err)
+			t.Errorf("after %v, %d of %d keys remain (%v)", s, got, keys, err)
 		}
 		c.awaitInSync(c.nodes...)
 	}

@@ -13,16 +13,17 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-var pauses = flag.Int("pauses", 2, "how often TestPausesAroundTheLease stops a node")
+var pauses = flag.Int("pauses", 2, "number of pauses in TestPausesNearLeaseExpiry")
 
-// registers are counters that clients increment and read. None ever goes back, and no two increments get the same value.
+// A counterChecker increments and reads counters. It checks that no counter decreases and that no two increments return
+// the same value.
 type counterChecker struct {
 	t    *testing.T
 	keys []string
 
 	mu       sync.Mutex
-	highest  map[string]int64      // the highest value that any client has been told
-	returned map[counterValue]bool // by increments
+	highest  map[string]int64      // the highest value returned to any client
+	returned map[counterValue]bool // the values returned by increments
 }
 
 type counterValue struct {
@@ -30,7 +31,7 @@ type counterValue struct {
 	value int64
 }
 
-// use sends pipelines to a node until ctx ends, and connects again when it must.
+// runClient sends pipelines to a node until ctx is done, reconnecting when necessary.
 func (r *counterChecker) runClient(ctx context.Context, addr string) {
 	for ctx.Err() == nil {
 		if c, err := client.Dial(addr, clusterTimeout); err == nil {
@@ -42,7 +43,8 @@ func (r *counterChecker) runClient(ctx context.Context, addr string) {
 	}
 }
 
-// round sends one pipeline, of commands on one key and of a transaction, and tells whether the connection has lasted.
+// sendPipeline sends single-key commands and a transaction in one pipeline, and reports whether the connection is still
+// open.
 func (r *counterChecker) sendPipeline(c *client.Conn) bool {
 	a, b := r.keys[rand.IntN(len(r.keys))], r.keys[rand.IntN(len(r.keys))]
 	r.mu.Lock()
@@ -66,7 +68,8 @@ func (r *counterChecker) sendPipeline(c *client.Conn) bool {
 	return err == nil
 }
 
-// saw takes a reply to a command that was sent when the register was known to have reached floor. Errors say nothing.
+// observe checks the reply to a command that was sent after the counter was known to have reached floor. It ignores
+// error replies.
 func (r *counterChecker) observe(key string, floor int64, v client.Value) {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err != nil {
@@ -75,18 +78,18 @@ func (r *counterChecker) observe(key string, floor int64, v client.Value) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n < floor {
-		r.t.Errorf("%s is %d after it was %d", key, n, floor)
+		r.t.Errorf("%s went back to %d from %d", key, n, floor)
 	}
 	if r.highest[key] = max(r.highest[key], n); v.Kind == client.Int {
 		if r.returned[counterValue{key, n}] {
-			r.t.Errorf("two increments have made %s %d", key, n)
+			r.t.Errorf("two increments of %s returned %d", key, n)
 		}
 		r.returned[counterValue{key, n}] = true
 	}
 }
 
-// TestPausesAroundTheLease: a node stands still, mostly for about as long as it takes to take it over, while clients of its own and of the
-// others count. It answers nothing from before, and acknowledges nothing that is lost.
+// TestPausesNearLeaseExpiry pauses a node, usually for about as long as a failover takes, while clients of all nodes
+// increment counters. The node must neither serve stale reads nor acknowledge writes that are then lost.
 func TestPausesNearLeaseExpiry(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 3)
@@ -117,6 +120,6 @@ func TestPausesNearLeaseExpiry(t *testing.T) {
 	stop()
 	clients.Wait()
 	if t.Logf("%d increments", len(r.returned)); len(r.returned) == 0 {
-		t.Error("nothing was counted")
+		t.Error("no increment succeeded")
 	}
 }

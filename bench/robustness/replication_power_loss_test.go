@@ -21,18 +21,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-var blackouts = flag.Int("blackouts", 1, "how often the cluster of TestPowerLoss loses its power before a disk is lost too")
+var blackouts = flag.Int("blackouts", 1, "number of power failures in TestPowerLoss before the one that also loses a disk")
 
-// chain is writes each of which follows the reply to the one before, through all nodes: step i sets the keys of link i modulo
-// chainLinks to i, by one MSET. At any one moment the links have successive numbers.
+// A causalChain issues writes through all nodes, each one after the previous one was acknowledged. Step i sets the keys
+// of link i%chainLinks to i with one MSET, so at any point in time the links hold consecutive numbers.
 type causalChain struct {
 	t     *testing.T
-	acked atomic.Int64 // the last step that was acknowledged
+	acked atomic.Int64 // the last acknowledged step
 }
 
 const chainLinks = 24
 
-// chainKeys are those of a link: one or four.
+// chainKeys returns the keys of a link, which has either one or four.
 func chainKeys(link int64) (keys []string) {
 	for k := range 1 + 3*(link%2) {
 		keys = append(keys, fmt.Sprint("chain", link, ".", k))
@@ -40,7 +40,7 @@ func chainKeys(link int64) (keys []string) {
 	return keys
 }
 
-// run writes until end.
+// start writes in the background until stop is called.
 func (h *causalChain) start(nodes ...*node) (stop func()) {
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var writer sync.WaitGroup
@@ -66,44 +66,46 @@ func (h *causalChain) start(nodes ...*node) (stop func()) {
 	}
 }
 
-// advance waits until each link was written twice more.
+// awaitProgress waits until every link has been written two more times.
 func (h *causalChain) awaitProgress(c *cluster) {
 	goal := h.acked.Load() + 2*chainLinks
 	c.await("writes", func() string {
 		if h.acked.Load() < goal {
-			return "too few"
+			return "too few writes"
 		}
 		return ""
 	})
 }
 
-// moment returns the step after which a server has the keys, and fails the test if they are not of one moment.
+// checkConsistent returns the last step that a server's keys reflect. It fails the test if the keys are not from a
+// single point in time.
 func (h *causalChain) checkConsistent(from *redis.Client) int64 {
 	h.t.Helper()
 	var steps []int64
 	for link := range int64(chainLinks) {
 		values, err := from.MGet(h.t.Context(), chainKeys(link)...).Result()
 		if err != nil || len(slices.Compact(slices.Clone(values))) != 1 {
-			h.t.Fatalf("half an MSET: %v, %v", values, err)
+			h.t.Fatalf("partially applied MSET: %v, %v", values, err)
 		}
 		step, _ := strconv.ParseInt(fmt.Sprint(values[0]), 10, 64)
 		steps = append(steps, step)
 	}
 	if slices.Max(steps)-slices.Min(steps) != chainLinks-1 {
-		h.t.Fatalf("the keys are not of one moment: %v", steps)
+		h.t.Fatalf("the keys are not from a single point in time: %v", steps)
 	}
 	return slices.Max(steps)
 }
 
-// boot makes the node's next process take its machine for started anew.
+// simulateReboot makes the node's next process behave as if the machine had rebooted.
 func (n *node) simulateReboot() {
 	name := fmt.Sprint("TROUPE_TEST_BOOT=", rand.Uint64())
 	n.wrap = func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, name) }
 }
 
-var durablePositionPattern = regexp.MustCompile(`the log is made durable.*position\D+(\d+)`)
+var durablePositionPattern = regexp.MustCompile("syncing log for recovery point.*position\\D+(\\d+)")
 
-// forgetUnsynced cuts the log of a node that was killed, anywhere after what the node has promised to be durable.
+// truncateUnsyncedLog truncates a killed node's log at a random offset after the last position that it reported as
+// durable.
 func (n *node) truncateUnsyncedLog() {
 	t, durable := n.c.t, uint64(0)
 	for _, m := range durablePositionPattern.FindAllStringSubmatch(n.stderr.String(), -1) {
@@ -113,7 +115,7 @@ func (n *node) truncateUnsyncedLog() {
 	names, _ := filepath.Glob(filepath.Join(n.dir, "data", "*.log"))
 	b, err := os.ReadFile(names[len(names)-1])
 	if err != nil || durable == 0 {
-		t.Fatal("durable up to ", durable, err)
+		t.Fatal("durable position: ", durable, err)
 	}
 	const magic, head = 8, 24 // see shard/storage/persist
 	kept := magic
@@ -125,7 +127,7 @@ func (n *node) truncateUnsyncedLog() {
 	}
 }
 
-// marked waits until there is a moment to which the cluster can go back.
+// awaitRecoveryPoint waits until the cluster has a recovery point.
 func (c *cluster) awaitRecoveryPoint() {
 	c.await("a mark", func() string {
 		if infoField(c.t, c.nodes[0].addr(), "troupe_has_recovery_point") != "1" {
@@ -135,7 +137,7 @@ func (c *cluster) awaitRecoveryPoint() {
 	})
 }
 
-// blackout takes the power from all nodes under writes, and returns a step that WAITAOF has said to be durable.
+// cutPower simulates a power failure on all nodes under write load. It returns a step that WAITAOF reported as durable.
 func (h *causalChain) cutPower(c *cluster) (durable int64) {
 	defer h.start(c.nodes...)()
 	h.awaitProgress(c)
@@ -156,8 +158,9 @@ func (h *causalChain) cutPower(c *cluster) (durable int64) {
 	return durable
 }
 
-// TestPowerLoss: all machines lose their power, and each disk another part of what was not synced. They come back in any order,
-// the last time without one of them. All keys are there, of one moment.
+// TestPowerLoss simulates a power failure in which each disk loses a different amount of unsynced data. The nodes
+// restart in random order, and in the last round one of them never returns. All keys must be present and from a single
+// point in time.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{2, 3} {
@@ -166,17 +169,17 @@ func TestPowerLoss(t *testing.T) {
 			const keys = 1000
 			c, h := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
 			c.losesData = true
-			if *blackouts > 1 { // with checkpoints, and copies that are written anew
+			if *blackouts > 1 { // also exercise checkpoints and rewrites of replica files
 				c.nodes[0].mustDo("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}
 			check := func(durable int64) {
 				c.awaitBalanced(c.nodes...)
 				at := h.checkConsistent(c.nodes[0].client(1))
-				if t.Logf("the cluster is back at step %d of %d", at, h.acked.Swap(at)); at < durable {
-					t.Fatalf("step %d was durable", durable)
+				if t.Logf("the cluster recovered to step %d of %d", at, h.acked.Swap(at)); at < durable {
+					t.Fatalf("durable step %d was lost", durable)
 				}
 				if got := c.nodes[0].mustDo("DBSIZE"); got != fmt.Sprint(keys+chainLinks/2*5) {
-					t.Fatalf("%s keys are left", got)
+					t.Fatalf("wrong key count: %s", got)
 				}
 			}
 			for range *blackouts * (nodes - 2) {
@@ -194,7 +197,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// goOnWithout starts all nodes but one, and does what an operator does who has lost that.
+// restartWithout starts all nodes except node i, and then removes that node as an operator would.
 func (c *cluster) restartWithout(i int) {
 	lost := c.nodes[i]
 	c.nodes = slices.Delete(c.nodes, i, i+1)
@@ -206,20 +209,20 @@ func (c *cluster) restartWithout(i int) {
 			n.awaitStart()
 		}
 	}
-	c.await(lost.name+" is given up", func() string {
+	c.await(lost.name+" to be removed", func() string {
 		st, err := c.nodes[0].status()
 		if err == nil && memberOf(st, lost.name) == nil {
 			return ""
 		}
-		_, _ = c.nodes[0].do("TROUPE", "REMOVE", lost.name, "YES") // one of the two is refused
+		_, _ = c.nodes[0].do("TROUPE", "REMOVE", lost.name, "YES") // only one of these two commands applies
 		_, _ = c.nodes[0].do("TROUPE", "RECOVER", "YES")
 		return fmt.Sprint(st, err)
 	})
 	c.nodes[0].awaitStart()
 }
 
-// TestPowerLossOfOne: of two nodes the one with the vote loses its power, so the other cannot go on. When the first is back its copy
-// takes over, and nothing is lost.
+// TestPowerLossOfOnlyVoter cuts the power to the only voter in a two-node cluster, so that the other node loses its
+// lease. When the voter returns, its replica must be promoted and no data may be lost.
 func TestPowerLossOfOnlyVoter(t *testing.T) {
 	t.Parallel()
 	c, h := startPersistentReplicated(t, 2, 0, "--log-level", "debug"), &causalChain{t: t}
@@ -230,9 +233,9 @@ func TestPowerLossOfOnlyVoter(t *testing.T) {
 	stop()
 	victim.kill()
 	victim.truncateUnsyncedLog()
-	c.await("the end of the other's lease", func() string {
+	c.await("the other node's lease to expire", func() string {
 		if others[0].mustStatus().Quorum {
-			return "it serves"
+			return "it still has quorum"
 		}
 		return ""
 	})
@@ -240,6 +243,6 @@ func TestPowerLossOfOnlyVoter(t *testing.T) {
 	c.start(victim)
 	c.awaitAllShardsUp()
 	if at := h.checkConsistent(victim.client(1)); at < h.acked.Load() {
-		t.Errorf("the cluster is back at step %d of %d", at, h.acked.Load())
+		t.Errorf("the cluster recovered to step %d of %d", at, h.acked.Load())
 	}
 }

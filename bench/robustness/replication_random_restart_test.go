@@ -11,17 +11,18 @@ import (
 	"time"
 )
 
-var restartRounds = flag.Int("ends", 1, "how many rounds of stops, kills and starts TestEndsInAnyOrder makes")
+var restartRounds = flag.Int("ends", 1, "number of rounds of stops, kills and starts in TestRandomRestarts")
 
-// TestEndsInAnyOrder: nodes with disks are told to end, killed and started under load, at any moment: also in the middle of each other's
-// rests, takeovers and fills. No disk is lost, so nothing may be once all are back.
+// TestRandomRestarts terminates, kills and starts persistent nodes at random times under load, including during other
+// nodes' graceful restarts, failovers and full syncs. Because no disk is lost, all data must be present once all nodes
+// are back.
 func TestRandomRestarts(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
 	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)
 	l := newDurabilityWorkload(t, c)
 	defer l.report()
-	var events strings.Builder // of the last round
+	var events strings.Builder // events of the latest round
 	defer func() {
 		if t.Failed() {
 			t.Log(events.String())
@@ -38,20 +39,20 @@ func TestRandomRestarts(t *testing.T) {
 		c.awaitInSync(c.nodes...)
 		l.check()
 		if got, err := c.nodes[0].client(1).Keys(t.Context(), "fill:*").Result(); len(got) != keys {
-			t.Errorf("%d keys of %d are left (%v)", len(got), keys, err)
+			t.Errorf("%d of %d keys remain (%v)", len(got), keys, err)
 		}
 	}
 }
 
-// upset ends and starts nodes by chance, and at last starts all.
+// restartRandomly stops and starts nodes at random, and finally starts all of them.
 func (c *cluster) restartRandomly(events io.Writer) {
 	const actions = 10
 	terminating := map[*node]bool{}
 	logEvent := func(n *node, what string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, what) }
 	restart := func(n *node) {
-		logEvent(n, "is started; its last process wrote:\n"+n.stdout.String()+n.stderr.String())
+		logEvent(n, "is started; its previous process printed:\n"+n.stdout.String()+n.stderr.String())
 		if out := n.stderr.String(); strings.Contains(out, "panic") || strings.Contains(out, "fatal error") {
-			c.t.Errorf("%s wrote what it must not", n.name)
+			c.t.Errorf("%s logged a panic or fatal error", n.name)
 		}
 		delete(terminating, n)
 		n.start()
@@ -62,17 +63,17 @@ func (c *cluster) restartRandomly(events io.Writer) {
 		case n.exited():
 			restart(n)
 		case !terminating[n] && rand.IntN(3) > 0:
-			logEvent(n, "is told to end")
+			logEvent(n, "is sent SIGTERM")
 			terminating[n] = true
-			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may just have ended
+			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have just exited
 		default:
 			logEvent(n, "is killed")
 			n.kill()
 		}
 	}
 	for _, n := range c.nodes {
-		if terminating[n] { // it may be waiting for others
-			logEvent(n, "is killed, unless it has ended")
+		if terminating[n] { // it may be waiting for other nodes
+			logEvent(n, "is killed if it is still running")
 			n.kill()
 		}
 		if n.exited() {

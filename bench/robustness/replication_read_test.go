@@ -8,7 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestReadsOfCopies: after READONLY a node answers from its copy what the owner would, and after READWRITE it does not.
+// TestReplicaReads checks that after READONLY a replica serves reads locally with the same results as the primary, and
+// that READWRITE turns this off.
 func TestReplicaReads(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 2)
@@ -41,12 +42,12 @@ func TestReplicaReads(t *testing.T) {
 		c.await(fmt.Sprint(tc), func() string {
 			before := count()
 			if got, want := do(reader, tc.read), do(primary, tc.read); got != want || (count() != before) != tc.fromReplica {
-				return fmt.Sprintf("%s for %s, after %s reads of copies", got, want, before)
+				return fmt.Sprintf("got %s, want %s, after %s replica reads", got, want, before)
 			}
 			return ""
 		})
 	}
-	for command, want := range map[string]string{ // there are no disks
+	for command, want := range map[string]string{ // these nodes have no persistence
 		"WAITAOF 1 0 0": "appendonly is disabled", "WAITAOF 2 0 0": "between 0 and 1", "WAITAOF 0 -1 0": "must be positive",
 		"WAITAOF 0 0 -1": "timeout is negative", "WAITAOF 0 0 0": "[0 0]", "WAITAOF 0 1 50": "[0 0]",
 	} {

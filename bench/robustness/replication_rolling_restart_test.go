@@ -15,10 +15,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-var restarts = flag.Int("restarts", 3, "how many nodes TestRollingRestart restarts, one after the other")
+var restarts = flag.Int("restarts", 3, "number of nodes that TestRollingRestart restarts, one at a time")
 
-// anywhere is a client of a cluster, as behind a load balancer: it connects to n, or to another node if that does not
-// answer. It tries again what certainly has not arrived, as go-redis does by default.
+// balancedClient returns a client that behaves as if it were behind a load balancer: it connects to n, or to another
+// node if n is unreachable. It uses go-redis's default retries for commands that were not delivered.
 func (n *node) balancedClient() *redis.Client {
 	at := 0
 	for i, o := range n.c.nodes {
@@ -44,8 +44,8 @@ func (n *node) balancedClient() *redis.Client {
 	return client
 }
 
-// probe asks nodes for keys on all shards, one after the other, until it is told to end. It fails the test at the first error, and
-// returns the longest wait.
+// startProbe increments keys on all shards through each of nodes until finish is called. It fails the test on the first
+// error. finish returns the highest latency.
 func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 	stop, ended, longest := make(chan struct{}), make(chan struct{}), make([]time.Duration, len(nodes))
 	go func() {
@@ -63,7 +63,7 @@ func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 					}
 					start := time.Now()
 					if err := client.Incr(context.Background(), fmt.Sprint("probe", at, ".", i%64)).Err(); err != nil {
-						c.t.Errorf("a client of %s, while another node was restarted: %v after %v", n.name, err, time.Since(start))
+						c.t.Errorf("client of %s failed while another node was restarting: %v after %v", n.name, err, time.Since(start))
 						return
 					}
 					longest[at] = max(longest[at], time.Since(start))
@@ -78,7 +78,7 @@ func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 	}
 }
 
-// filled returns how many shards the processes of these nodes have copied to partners.
+// fullSyncCount returns the number of shards that the current processes of these nodes have sent in full syncs.
 func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 	for _, n := range nodes {
 		count, _ := strconv.Atoi(infoField(t, n.addr(), "sync_full"))
@@ -87,8 +87,8 @@ func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 	return shards
 }
 
-// TestRollingRestart: the nodes of a cluster with copies are stopped under load, one after the other, and started again. No client
-// gets an error, and nothing is lost. No shard is copied.
+// TestRollingRestart stops and restarts the nodes of a replicated cluster one at a time under load. Clients must see no
+// errors, no data may be lost, and a restart should not need a full sync.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 10000)
@@ -100,17 +100,18 @@ func TestRollingRestart(t *testing.T) {
 		before := fullSyncCount(t, c.nodes...) - fullSyncCount(t, n)
 		start, finish := time.Now(), c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.terminate()
-		t.Logf("%s has ended after %v; the longest wait was %v", n.name, time.Since(start), finish())
+		t.Logf("%s exited after %v; highest latency %v", n.name, time.Since(start), finish())
 		finish = c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.start()
 		n.awaitStart()
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
-		t.Logf("%s is back after %v; the longest wait was %v", n.name, time.Since(start), finish())
+		t.Logf("%s is back after %v; highest latency %v", n.name, time.Since(start), finish())
 		fullSyncs = append(fullSyncs, fullSyncCount(t, c.nodes...)-before)
 	}
-	if t.Logf("shards that were copied: %v", fullSyncs); slices.Min(fullSyncs) > 0 { // on a busy machine a link may come too late
-		t.Error("each restart has copied shards")
+	// On a busy machine a replica may reconnect too late, so tolerate some full syncs.
+	if t.Logf("shards fully synced per restart: %v", fullSyncs); slices.Min(fullSyncs) > 0 {
+		t.Error("every restart needed a full sync")
 	}
 	tr.verify(c.nodes[0])
 }

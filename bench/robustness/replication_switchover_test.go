@@ -7,23 +7,25 @@ import (
 	"time"
 )
 
-// TestLentShardsSurvive: while a node rests, the one that has its shards is killed. It is back with them, and gives them back.
+// TestTemporaryPrimaryCrashKeepsData kills the node that serves another node's shards during that node's graceful
+// restart. After both restart, it must recover the shards and return them to their preferred primary.
 func TestTemporaryPrimaryCrashKeepsData(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 2, keys)
 	c.nodes[0].terminate()
-	time.Sleep(time.Second) // the data reaches the disk
+	time.Sleep(time.Second) // let the data reach the disk
 	c.nodes[1].mustDo("SET", "later", "1")
 	c.nodes[1].kill()
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	if got, err := c.nodes[0].client(1).DBSize(t.Context()).Result(); err != nil || got != keys+1 {
-		t.Errorf("%d keys of %d are left (%v)", got, keys+1, err)
+		t.Errorf("%d of %d keys remain (%v)", got, keys+1, err)
 	}
 }
 
-// TestNeighboursAreStopped: a node and its partner are told to end, in either order. The others serve all keys then.
+// TestPrimaryAndReplicaStopGracefully stops a primary and its replica, in both orders, and checks that the remaining
+// nodes serve all keys.
 func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -39,18 +41,19 @@ func TestPrimaryAndReplicaStopGracefully(t *testing.T) {
 		two[0].terminate()
 		two[1].terminate()
 		if got := c.nodes[at%4+1].mustDo("DBSIZE"); got != fmt.Sprint(keys) {
-			t.Errorf("%s keys of %d are served", got, keys)
+			t.Errorf("%s of %d keys are available", got, keys)
 		}
 		c.start(two...)
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
 	}
 	if got := c.nodes[0].mustDo("DBSIZE"); got != fmt.Sprint(keys) {
-		t.Errorf("%s keys of %d are left", got, keys)
+		t.Errorf("%s of %d keys remain", got, keys)
 	}
 }
 
-// TestShardsThatCameBackSurvive: a node has just got back what it has lent, and has no checkpoints of that yet, when all are killed.
+// TestCrashAfterSwitchoverKeepsData kills all nodes just after a restarted node has taken back its shards, before it
+// has written checkpoints for them.
 func TestCrashAfterSwitchoverKeepsData(t *testing.T) {
 	t.Parallel()
 	const keys = 100_000
@@ -62,21 +65,22 @@ func TestCrashAfterSwitchoverKeepsData(t *testing.T) {
 		if st := restarted.mustStatus(); st.Node(st.Self).Shards > 0 {
 			break
 		} else if time.Now().After(end) {
-			t.Fatal("the shards do not come back")
+			t.Fatal("the shards did not return to the restarted node")
 		}
 	}
-	restarted.mustDo("DBSIZE") // they have opened
+	restarted.mustDo("DBSIZE") // wait until the shards are open
 	for _, n := range c.nodes {
 		n.kill()
 	}
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
 	if got := restarted.mustDo("DBSIZE"); got != fmt.Sprint(keys) {
-		t.Errorf("%s keys of %d are left", got, keys)
+		t.Errorf("%s of %d keys remain", got, keys)
 	}
 }
 
-// TestHeirIsStopped: a node is killed, and its only partner is told to end before it has taken over. The others serve all keys then.
+// TestReplicaStopsBeforePromotion kills a primary and gracefully stops its only replica before the failover. The
+// remaining nodes must serve all keys.
 func TestReplicaStopsBeforePromotion(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -86,7 +90,7 @@ func TestReplicaStopsBeforePromotion(t *testing.T) {
 	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == replica })
 	c.nodes[0].kill()
 	c.nodes[at].terminate()
-	c.await("all keys", func() string {
+	c.await("all keys to be available", func() string {
 		if got, err := c.nodes[at%4+1].do("DBSIZE"); err != nil || string(got.Text) != fmt.Sprint(keys) {
 			return fmt.Sprint(got.Format(), err)
 		}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestPartnerOutOfReach: the way between a node and its partner is cut, and both stay members. Another node gets the copy meanwhile, and
-// gives it up when the way is back. If the node dies before that, nothing is lost.
+// TestUnreachableReplicaIsReplaced cuts the link between a primary and its replica while both remain members. Another
+// node must act as the replica until the link heals. If the primary dies in the meantime, no data may be lost.
 func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, "--insecure", "--replication-factor", "2")
@@ -33,9 +33,9 @@ func TestUnreachableReplicaIsReplaced(t *testing.T) {
 		} else {
 			mode.apply(fabric.heal, primary, []*node{replica})
 		}
-		c.await(fmt.Sprint("one copy, with a cut: ", cut), func() string {
+		c.await(fmt.Sprint("exactly one replica, with cut=", cut), func() string {
 			if replicas := replicasOf(primary); len(replicas) != 1 || (replicas[0] == replica.name) == cut {
-				return fmt.Sprint("copied by ", replicas)
+				return fmt.Sprint("replicas: ", replicas)
 			}
 			return ""
 		})
@@ -44,6 +44,6 @@ func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	primary.kill()
 	c.awaitServed(leader, key)
 	if got := leader.mustDo("GET", key); got != "written" {
-		t.Errorf("the key has %q", got)
+		t.Errorf("the key's value is %q", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestSentinelClients: clients that are made for Sentinel find a node, and another one when that is killed.
+// TestSentinelClients checks that Sentinel-aware clients discover a node, and switch to another node when it is killed.
 func TestSentinelClients(t *testing.T) {
 	t.Parallel()
 	c, ctx := startReplicated(t, 3), testContext(t)
@@ -22,10 +22,10 @@ func TestSentinelClients(t *testing.T) {
 	eventually(t, "a write", func() bool { return client.Set(ctx, "k", "v", 0).Err() == nil })
 	c.awaitInSync(c.nodes...)
 	c.nodes[0].kill()
-	eventually(t, "the key, from a node that the client was not given", func() bool { return client.Get(ctx, "k").Val() == "v" })
+	eventually(t, "the client to read the key from a node that it discovered", func() bool { return client.Get(ctx, "k").Val() == "v" })
 }
 
-// TestAnnouncedAddresses: each node tells clients what the others announce.
+// TestAnnouncedAddresses checks that each node reports the other nodes' announced addresses to clients.
 func TestAnnouncedAddresses(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "--cluster-announce-ip", "192.0.2.1", "--cluster-announce-hostname", "db.example",
@@ -59,6 +59,6 @@ func TestBrowserOnClientPort(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if text, err := io.ReadAll(resp.Body); !strings.Contains(string(text), "http://127.0.0.1:"+page) {
-		t.Errorf("it shows %q, %v", text, err)
+		t.Errorf("the response does not link to the console: %q, %v", text, err)
 	}
 }

@@ -12,12 +12,12 @@ import (
 
 const (
 	sortSteps = 150
-	// sortLong is more elements than a SORT reads in one round, and than it may have
-	// while it keeps an event loop.
+	// sortLong exceeds both the number of elements that SORT reads in one round and the number that it may process on
+	// an event loop.
 	sortLong = 40_000
 )
 
-// compareSorts plays random SORTs over random data on both servers.
+// compareSorts runs random SORT commands over random data on both servers and compares the replies.
 func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -53,11 +53,11 @@ func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 	both("FLUSHALL")
 }
 
-// fillSorted makes a list, a set and a sorted set of n numbers, and what BY and GET find
-// of most of them; the texts t_* are there for all, and different, as redis-server leaves
-// open which of two equal ones comes first.
+// populateSortData creates a list, a set and a sorted set of n numbers, and BY and GET keys for most of them. The t_*
+// keys exist for every element and have distinct values, because redis-server does not define the order of equal
+// values.
 func populateSortData(rng *rand.Rand, both func(...string), name string, n int) {
-	const limit = 1000 // elements a command
+	const limit = 1000 // elements per command
 	for from := 0; from < n; from += limit {
 		list, set, zset := []string{"RPUSH", "l" + name}, []string{"SADD", "s" + name}, []string{"ZADD", "z" + name}
 		texts := []string{"MSET"}

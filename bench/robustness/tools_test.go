@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// program returns the path of one of Redis's own programs. Without it the test is
-// skipped, or fails where Redis is required.
+// findRedisTool returns the path of a program that ships with Redis. If it is missing, the test is skipped, or fails if
+// TROUPE_REQUIRE_REDIS=1.
 func findRedisTool(t *testing.T, name string) string {
 	t.Helper()
 	bin, err := exec.LookPath(name)
@@ -29,8 +29,7 @@ func findRedisTool(t *testing.T, name string) string {
 	return bin
 }
 
-// tool runs one of Redis's own programs against the server at addr and returns
-// what it printed.
+// runRedisTool runs a program that ships with Redis against the server at addr, and returns its standard output.
 func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string {
 	t.Helper()
 	bin := findRedisTool(t, name)
@@ -53,8 +52,7 @@ func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string
 	return out.String()
 }
 
-// TestRedisCLI: what redis-cli prints of a session is what it prints of
-// redis-server.
+// TestRedisCLI checks that redis-cli prints the same output for a session with Troupe as with redis-server.
 func TestRedisCLI(t *testing.T) {
 	oracle, addr := target.StartRedis(t).Addr, startNode(t).Addr
 	const session = `SET greeting "hello\nworld"
@@ -100,18 +98,18 @@ GET here
 		runRedisTool(t, "redis-cli", addr, "", "FLUSHALL")
 		want, got := runRedisTool(t, "redis-cli", oracle, session, args...), runRedisTool(t, "redis-cli", addr, session, args...)
 		if got != want {
-			t.Errorf("redis-cli %v:\n%s\nof redis-server:\n%s", args, got, want)
+			t.Errorf("redis-cli %v:\n%s\nwith redis-server:\n%s", args, got, want)
 		}
 	}
 	for _, args := range [][]string{{"PING"}, {"-r", "3", "INCR", "again"}, {"-x", "SET", "from-stdin"}, {"GET", "from-stdin"}} {
 		want, got := runRedisTool(t, "redis-cli", oracle, "some text", args...), runRedisTool(t, "redis-cli", addr, "some text", args...)
 		if got != want {
-			t.Errorf("redis-cli %v: %q, of redis-server: %q", args, got, want)
+			t.Errorf("redis-cli %v: %q, with redis-server: %q", args, got, want)
 		}
 	}
 }
 
-// TestRedisCLIModes: bulk loading and the scans that redis-cli brings.
+// TestRedisCLIModes tests redis-cli's bulk loading and key scanning modes.
 func TestRedisCLIModes(t *testing.T) {
 	addr := startNode(t).Addr
 	const n = 5000
@@ -125,14 +123,14 @@ func TestRedisCLIModes(t *testing.T) {
 	host, port, _ := net.SplitHostPort(addr)
 	pipe := exec.Command(findRedisTool(t, "redis-cli"), "-h", host, "-p", port, "--pipe")
 	pipe.Stdin = strings.NewReader(load.String())
-	out, err := pipe.CombinedOutput() // exits with 1, as there is an error reply
+	out, err := pipe.CombinedOutput() // exits with 1 because one reply is an error
 	if !strings.Contains(string(out), fmt.Sprintf("errors: 1, replies: %d", n+3)) {
 		t.Errorf("--pipe: %v\n%s", err, out)
 	}
 	keys := strings.Fields(runRedisTool(t, "redis-cli", addr, "", "--scan", "--pattern", "key:*"))
 	slices.Sort(keys)
 	if keys = slices.Compact(keys); len(keys) != n {
-		t.Errorf("--scan: %d keys of %d", len(keys), n)
+		t.Errorf("--scan: got %d of %d keys", len(keys), n)
 	}
 	for _, mode := range []struct{ flag, want string }{
 		{"--bigkeys", `Biggest   list found '"long"' has 300 items`},
@@ -140,12 +138,12 @@ func TestRedisCLIModes(t *testing.T) {
 		{"--memkeys", `'"huge"'`},
 	} {
 		if out := runRedisTool(t, "redis-cli", addr, "", mode.flag); !strings.Contains(out, mode.want) {
-			t.Errorf("%s does not find %s:\n%s", mode.flag, mode.want, out)
+			t.Errorf("%s did not print %s:\n%s", mode.flag, mode.want, out)
 		}
 	}
 }
 
-// TestRedisBenchmark: each of its usual tests runs and reports.
+// TestRedisBenchmark checks that each default test of redis-benchmark runs and reports a result.
 func TestRedisBenchmark(t *testing.T) {
 	addr := startNode(t).Addr
 	for _, args := range [][]string{
@@ -162,13 +160,13 @@ func TestRedisBenchmark(t *testing.T) {
 			name, _, _ := strings.Cut(r[0], " ")
 			names = append(names, name)
 			if r[1] == "0.00" {
-				t.Errorf("%v: %s ran nothing", args, r[0])
+				t.Errorf("%v: %s reported no requests", args, r[0])
 			}
 		}
 		for _, want := range []string{"PING_INLINE", "PING_MBULK", "SET", "GET", "INCR", "LPUSH", "RPUSH", "LPOP", "RPOP", "SADD",
 			"HSET", "SPOP", "ZADD", "ZPOPMIN", "LRANGE_100", "LRANGE_600", "MSET"} {
 			if !slices.Contains(names, want) {
-				t.Errorf("%v: %s is missing in %v", args, want, names)
+				t.Errorf("%v: %s is missing from %v", args, want, names)
 			}
 		}
 		if strings.Contains(out, "rror") {

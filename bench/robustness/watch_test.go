@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-var scripts = flag.Int("scripts", 40, "random scripts of WATCH and EXEC, and of blocked clients")
+var scripts = flag.Int("scripts", 40, "number of random scripts in the WATCH and blocking tests")
 
 const (
 	scriptKeys    = 6
@@ -19,9 +19,8 @@ const (
 	scriptSteps   = 60
 )
 
-// TestWatchAcrossShards: EXEC is aborted exactly when a key that is watched, in
-// whatever shard, was touched. Clients take turns by a random script, so each
-// reply must equal redis-server's.
+// TestWatchAcrossShards checks that EXEC aborts if and only if a watched key on any shard was modified. Clients take
+// turns according to a random script, so every reply must match redis-server's.
 func TestWatchAcrossShards(t *testing.T) {
 	first := testSeed(t)
 	oracle := target.StartRedis(t).Addr
@@ -37,13 +36,13 @@ func TestWatchAcrossShards(t *testing.T) {
 				}
 			}
 			if aborted == 0 || passed == 0 {
-				t.Errorf("%d blocks were aborted, %d were not: nothing is compared", aborted, passed)
+				t.Errorf("%d transactions aborted and %d committed; the test needs both", aborted, passed)
 			}
 		})
 	}
 }
 
-// compareScript plays one script against both servers and counts its blocks.
+// compareScript runs one script on both servers and returns the number of aborted and committed transactions.
 func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (aborted, passed int) {
 	t.Helper()
 	s := &watchScript{rand: rand.New(rand.NewPCG(seed, 0)), keys: spreadKeys("w", scriptKeys, shards)}
@@ -66,7 +65,7 @@ func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (
 		want, got := do(t, servers[0][client], args...), do(t, servers[1][client], args...)
 		log = append(log, fmt.Sprintf("%d: %s → %s", client, strings.Join(args, " "), want))
 		if got != want {
-			t.Errorf("-seed %d -scripts 1:\n%s\ninstead %s", seed, strings.Join(log, "\n"), got)
+			t.Errorf("-seed %d -scripts 1:\n%s\nTroupe replied %s", seed, strings.Join(log, "\n"), got)
 			return
 		}
 		if args[0] == "EXEC" {
@@ -80,15 +79,14 @@ func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (
 	return aborted, passed
 }
 
-// watchScript draws commands that are at least possible in each client's state.
+// A watchScript generates commands that are valid in each client's current state.
 type watchScript struct {
 	rand  *rand.Rand
 	keys  []string
 	multi [scriptClients]bool
 }
 
-// watchWrites touch a key always, sometimes, or never; A, B and C stand for
-// keys.
+// watchWrites lists commands that always, sometimes or never modify a key. A, B and C stand for keys.
 var watchWrites = []string{
 	"SET A v", "SET A v", "SET A v GET", "SET A v NX", "SET A v XX", "GET A", "GETDEL A", "GETEX A PERSIST", "APPEND A x", "INCR A",
 	"DEL A", "UNLINK A B", "EXISTS A B", "TYPE A", "TOUCH A B", "EXPIRE A 1000", "EXPIRE A -1", "PERSIST A", "RENAME A B", "RENAMENX A B",

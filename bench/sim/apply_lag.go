@@ -5,74 +5,78 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A partner acknowledges what it gets at once. While its node is slow it carries that out later, by the rules of partner/copy.go: frames and
-// questions wait in one queue, the link is not read while that is long, and whoever uses the copy waits until it is empty.
+// A replica acknowledges frames as soon as it receives them. While its node is slow, it applies them later, following
+// the same rules as package replication: frames and queries wait in one queue, the link is not read while that queue is
+// long, and any user of the replica waits until the queue is empty.
 
 const (
-	// maxBehind is how many bytes of frames may wait to be carried out. With more the link is not read, until half of them are.
+	// maxApplyBacklog is the number of unapplied bytes above which the link is no longer read. Reading resumes when the
+	// backlog has fallen to half of that.
 	maxApplyBacklog = 1024
-	// drainAfter is after what time the link is not read, if frames keep on coming while somebody waits until all are carried out.
+	// drainAfter is how many milliseconds a caller waits for the queue to drain before the link is paused to stop new
+	// frames from arriving.
 	drainAfter = 20
-	// paceMost is how long a slow node takes for a frame at most.
+	// maxApplyDelay is the longest time that a slow node takes to apply a frame, in milliseconds.
 	maxApplyDelay = 200
-	// stuckOneIn is how seldom it carries out nothing at all while it is slow, as with one very large frame.
+	// One in stuckOneIn slow nodes applies nothing at all, as if it were working on one very large frame.
 	stuckOneIn = 3
-	// heldUp is how often a partner is so when its owner crashes or hands shards over: for up to heirMost and giftMost milliseconds.
+	// stallRate is the probability that a replica gets stuck just as its primary crashes or switches over. It stays
+	// stuck for up to maxFailoverStall or maxSwitchoverStall milliseconds, respectively.
 	stallRate, maxFailoverStall, maxSwitchoverStall = 0.5, 4500, 500
 )
 
-// strain is what a node lacks for its copies.
+// replicaFaults describes the resources that a node currently lacks for its replicas.
 type replicaFaults struct {
-	fullUntil  int64 // so long it has no room
-	slowUntil  int64 // so long a frame takes it up to pace milliseconds
+	fullUntil  int64 // The node is out of memory until this time.
+	slowUntil  int64 // Until this time, applying a frame takes up to applyDelay milliseconds.
 	applyDelay int64
-	stuck      bool // or all of that time
+	stuck      bool // Nothing is applied before slowUntil.
 }
 
-// behind is what a copy has got and not carried out.
+// applyQueue holds what a replica has received but not yet applied.
 type applyQueue struct {
 	items      []applyItem
-	bytes      int   // of those
-	largest    int   // of all there were
-	paused     bool  // the link is not read
-	drainSince int64 // since when somebody waits until all is carried out, 0: nobody does
+	bytes      int   // total size of items
+	largest    int   // size of the largest item ever queued
+	paused     bool  // The link is not being read.
+	drainSince int64 // when a caller started waiting for the queue to drain, or 0
 }
 
-// chore is a frame or a question.
+// applyItem is a queued frame or query.
 type applyItem struct {
 	size      int
-	dependsOn func() *replica // another copy, for which it waits; nil: none
+	dependsOn func() *replica // if not nil, returns another replica that must catch up first
 	do        func()
 }
 
-// slowDown makes a node slow for a while.
+// slowDown makes the node slow to apply frames for a random period.
 func (n *node) slowDown() {
 	w := n.w
 	n.slowUntil, n.applyDelay, n.stuck = w.now+w.between(50, maxCut), w.between(2, maxApplyDelay), w.rng.IntN(stuckOneIn) == 0
 	w.trace("node %d is slow: %+v", n.number, n.replicaFaults)
 }
 
-// holdUp makes some partners of a process carry out nothing for up to so long, as their copies are about to be needed.
+// stallReplicas stalls some of the process's replicas for up to limit milliseconds, just before they are needed.
 func (p *process) stallReplicas(limit int64) {
 	w := p.w
 	for _, o := range p.senders {
 		if n := o.to.node; w.o.Faults.ApplyLag > 0 && w.chance(stallRate) {
 			n.slowUntil, n.applyDelay, n.stuck = w.now+w.between(limit/2, limit), maxApplyDelay, true
-			w.trace("node %d is held up: %+v", n.number, n.replicaFaults)
+			w.trace("node %d is stalled: %+v", n.number, n.replicaFaults)
 		}
 	}
 }
 
-// slow tells whether a node is slow.
+// isSlow reports whether the node is currently slow to apply frames.
 func (n *node) isSlow() bool { return !n.w.faultsStopped && n.w.now < n.slowUntil }
 
-// busy tells whether a copy is behind. nil is not.
+// busy reports whether the replica has unapplied items. It returns false if r is nil.
 func (r *replica) busy() bool { return r != nil && len(r.items) > 0 }
 
-// blocked tells whether a chore has to wait for another copy.
+// blocked reports whether the item must wait for another replica to catch up.
 func (c *applyItem) blocked() bool { return c.dependsOn != nil && c.dependsOn().busy() }
 
-// carryOut carries out a chore now, or later.
+// enqueue applies an item immediately if it can, and queues it otherwise.
 func (r *replica) enqueue(c applyItem) {
 	w := r.at.w
 	if !r.busy() && !r.at.node.isSlow() && !c.blocked() {
@@ -82,7 +86,7 @@ func (r *replica) enqueue(c applyItem) {
 	w.Stats.Queued++
 	r.items, r.bytes, r.largest = append(r.items, c), r.bytes+c.size, max(r.largest, c.size)
 	if r.bytes > maxApplyBacklog+r.largest {
-		w.fail("node %d has %d bytes of the log of %d to carry out", r.at.number, r.bytes, r.primary.number)
+		w.fail("node %d has %d unapplied bytes of the log of node %d", r.at.number, r.bytes, r.primary.number)
 	}
 	if r.bytes > maxApplyBacklog || r.drainSince != 0 && w.now-r.drainSince > drainAfter {
 		w.Stats.ReadsPaused++
@@ -93,7 +97,7 @@ func (r *replica) enqueue(c applyItem) {
 	}
 }
 
-// workLater carries out the next chore in its time, and so on.
+// scheduleApply applies the queued items one at a time, with a delay before each.
 func (r *replica) scheduleApply() {
 	ms, n := int64(1), r.at.node
 	if n.isSlow() {
@@ -111,7 +115,7 @@ func (r *replica) scheduleApply() {
 	})
 }
 
-// work carries out the next chore.
+// applyNext applies the first queued item.
 func (r *replica) applyNext() {
 	c := r.items[0]
 	r.items, r.bytes = r.items[1:], r.bytes-c.size
@@ -121,7 +125,8 @@ func (r *replica) applyNext() {
 	r.paused = r.paused && (r.bytes >= maxApplyBacklog/2 || r.drainSince != 0)
 }
 
-// drain carries out all at once, for those whose waiting is not simulated. A process that has ended carries out nothing.
+// drain applies all queued items at once, for callers whose waiting is not simulated. In a process that has exited, it
+// discards them instead.
 func (r *replica) drain() {
 	if r.at.dead {
 		r.applyQueue = applyQueue{}
@@ -131,7 +136,8 @@ func (r *replica) drain() {
 	}
 }
 
-// await waits until a copy has carried out all that has come, or its process has ended, and counts that. It is for the coroutine of an heir.
+// awaitApplied waits until the replica has applied everything it received or its process has exited. It increments
+// count if it has to wait. It must be called from the promotion coroutine.
 func (r *replica) awaitApplied(count *int) {
 	p := r.at
 	if r.busy() {
@@ -145,16 +151,17 @@ func (r *replica) awaitApplied(count *int) {
 	}
 }
 
-// estate is a copy as a takeover.Copy of an heir, which waits for it.
+// awaitedReplica is the failover.Replica of a process that is being promoted. Its methods wait for the replica to catch
+// up.
 type awaitedReplica struct{ *replica }
 
-// With implements takeover.Copy.
+// WithLog implements failover.Replica.
 func (e awaitedReplica) WithLog(f func(failover.Log)) {
 	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
 	e.replica.WithLog(f)
 }
 
-// End implements takeover.Copy.
+// Finish implements failover.Replica.
 func (e awaitedReplica) Finish() (*replay.State, error) {
 	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
 	return e.replica.Finish()

@@ -15,13 +15,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// At each crash, and now and then while a process runs, the simulator reads a copy of its disk as the next process would. The log must
-// not end before what was safe, and checkpoints and log must give each shard the digest that it had at that position.
+// At every crash, and occasionally while a process runs, the simulator loads a copy of the disk as the next process
+// would. The recovered log must reach at least the commit position, and the checkpoints and the log together must
+// reproduce the digest that each shard had at the position where the log ends.
 
-// audits is how often the disk of a running process is read, in a driveTick.
+// auditRate is the probability per storeTick that the disk of a running process is audited.
 const auditRate = 0.02
 
-// truth has the digests of a node's shards at the ends of the log's frames, in their order. A shard in which a saga has locks has none.
+// digestHistory holds the digests of a node's shards at the end of each log frame, in log order. No digest is recorded
+// for a shard while a saga holds locks on it.
 type digestHistory []digest
 
 type digest struct {
@@ -30,7 +32,7 @@ type digest struct {
 	sum      uint64
 }
 
-// note adds the digests that the shards have now.
+// record appends the current digests of the shards.
 func (t *digestHistory) record(d *storeDriver) {
 	for i, s := range d.p.shards {
 		if s != nil && !s.engine.Closed() && !s.engine.AnyLocked() && !slices.Contains(d.uncheckpointed, i) {
@@ -39,15 +41,15 @@ func (t *digestHistory) record(d *storeDriver) {
 	}
 }
 
-// cut forgets what was after a position, as the log goes on from there in another way.
+// truncate drops the digests after position, because the log is rewritten from there.
 func (t *digestHistory) truncate(position uint64) {
 	*t = slices.DeleteFunc(*t, func(d digest) bool { return d.position > position })
 }
 
-// digestOf returns the sum of the digests of all slots that have keys.
+// digestOf returns the sum of the digests of all non-empty slots.
 func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	var slots []int
-	for i := range expiringKeys { // Scan leaves out keys whose time has come
+	for i := range expiringKeys { // Scan skips keys that are past their expiry time.
 		slots = append(slots, int(slot.Of([]byte(expiringKey(i)))))
 	}
 	for db := range usedDatabases {
@@ -63,7 +65,8 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	return sum
 }
 
-// load reads a disk, which it changes, and returns where its log ends. The caller closes what was found.
+// load recovers a disk image, which it modifies, and returns the recovered state and the end of its log. The caller
+// must close the state.
 func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 	log := changelog.New()
 	store, found, err := persist.Open(persist.Options{FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never})
@@ -73,16 +76,16 @@ func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 	return found, log.Last(), store.Close()
 }
 
-// audit reads the disk as a crash would leave it now, or a loss of power, or with a flipped bit.
+// audit verifies the disk as it would be after a crash, a power loss or a bit flip, chosen at random.
 func (d *storeDriver) audit() {
 	p, always := d.p, d.faults.Policy == persist.Always
 	switch how := p.w.rng.IntN(3); {
 	case how == 0:
-		d.verifyImage(p.node.disk.AfterProcessExit(), p.written, "as it is")
+		d.verifyImage(p.node.disk.AfterProcessExit(), p.written, "in its current state")
 	case how == 1 && always:
-		d.verifyImage(d.powerLossImage(), p.written, "without power")
+		d.verifyImage(d.powerLossImage(), p.written, "after a power loss")
 	case how == 1:
-		d.verifyImage(d.powerLossImage(), 0, "without power")
+		d.verifyImage(d.powerLossImage(), 0, "after a power loss")
 	case always:
 		d.verifyBitFlip(d.files.durableBound)
 	default:
@@ -90,20 +93,21 @@ func (d *storeDriver) audit() {
 	}
 }
 
-// examine reads a disk, whose log must not end before a position, and returns where it does.
+// verifyImage loads a disk image, checks that its log reaches at least the given position, and returns the end of the
+// log.
 func (d *storeDriver) verifyImage(image *vfs.Memory, minimum uint64, how string) (end uint64) {
 	p := d.p
 	names, _ := image.List()
 	found, end, err := load(image)
 	if err != nil {
-		p.w.fail("the disk of node %d cannot be read %s: %v; it has %v", p.number, how, err, names)
+		p.w.fail("cannot load the disk of node %d %s: %v; files: %v", p.number, how, err, names)
 		return minimum
 	}
 	d.compare(found, end, minimum, how)
 	return end
 }
 
-// compare holds what was found on a disk against the truth, and closes it.
+// compare checks recovered state against the recorded digests and then closes it.
 func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how string) {
 	p, w := d.p, d.p.w
 	defer found.Close()
@@ -111,7 +115,7 @@ func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how 
 		w.Stats.Torn++
 	}
 	if end < minimum {
-		w.fail("the log of node %d ends at %d %s, and was safe up to %d", p.number, end, how, minimum)
+		w.fail("the log of node %d ends at %d %s, but was committed up to %d", p.number, end, how, minimum)
 	}
 	for _, want := range p.node.digests {
 		if want.position != end {
@@ -119,12 +123,12 @@ func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how 
 		}
 		w.Stats.Digests++
 		if got, ok := found.Shards[want.shard]; !ok || digestOf(got.KS) != want.sum {
-			w.fail("the disk of node %d %s does not have shard %d as it was at %d (it has the shard: %v)", p.number, how, want.shard, end, ok)
+			w.fail("the disk of node %d %s does not match shard %d at position %d (shard present: %v)", p.number, how, want.shard, end, ok)
 		}
 	}
 }
 
-// outage returns what a loss of power leaves of the disk.
+// powerLossImage returns the disk as a power loss would leave it.
 func (d *storeDriver) powerLossImage() *vfs.Memory {
 	left := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
 	for _, h := range d.files.holes {
@@ -136,8 +140,9 @@ func (d *storeDriver) powerLossImage() *vfs.Memory {
 	return left
 }
 
-// flip reads the disk with a flipped bit in a segment or a checkpoint. The store must report that, or find the right data. It may take
-// the bit for a torn end only in frames of which no later one says that they were durable.
+// verifyBitFlip loads the disk with one bit flipped in a segment or a checkpoint. The store must either report
+// corruption or recover the correct data. It may mistake the flip for a torn write only in frames that no later frame
+// declares durable.
 func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	w, image := d.p.w, d.p.node.disk.AfterProcessExit()
 	names, _ := image.List()
@@ -154,7 +159,7 @@ func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	case errors.Is(err, persist.ErrCorrupt), errors.Is(err, persist.ErrNewer):
 		w.Stats.Flips++
 	case err != nil:
-		w.fail("node %d does not report byte %d of %s as damage: %v", d.p.number, at, name, err)
+		w.fail("node %d does not report flipped byte %d of %s as corruption: %v", d.p.number, at, name, err)
 	case d.lostShardRemoval(found, end):
 		found.Close()
 	default:
@@ -162,7 +167,8 @@ func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	}
 }
 
-// left tells whether the flipped bit has cut off the record which says that a shard has left. The store removes a shard's checkpoint after that record.
+// lostShardRemoval reports whether the bit flip truncated the record of a shard's removal. The store deletes the
+// shard's checkpoint after writing that record, so the shard cannot be recovered.
 func (d *storeDriver) lostShardRemoval(found *persist.Restored, end uint64) bool {
 	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.digests, func(was digest) bool {
 		_, has := found.Shards[was.shard]

@@ -6,54 +6,57 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// In tight worlds output waits in the product's queue of each connection, and the product's rule (changelog.Limits) stops the reading of that: of
-// clients, several of which share a connection as in a pipeline, and of streams that other nodes have opened. The node that has opened a stream always
-// reads it, and forwards no commands while much is unsent. Links to partners have no part in this.
+// With TightLimits, each connection holds its output in the production queue, and the production rule
+// (changelog.Limits) decides when to stop reading from it. This applies to client connections, which several clients
+// share as if they were pipelining, and to peer connections that other nodes opened. The node that opened a peer
+// connection always reads from it, but stops forwarding commands while much data is unsent. Replication links are not
+// affected.
 
 const (
-	// pooled is how many connections all clients have to a process.
+	// clientConns is the number of connections to a process that all clients share.
 	clientConns = 2
-	// softStream is how many bytes may wait to be sent on a stream, or to be read there, until no more commands are forwarded.
+	// maxUnsentBytes is the number of unsent or unread bytes on a peer connection above which no more commands are
+	// forwarded.
 	maxUnsentBytes = 128
 )
 
-// tight are limits that a few replies reach.
+// tightLimits are so low that a few replies reach them.
 var tightLimits = changelog.Limits{Output: 24, TotalOutput: 32, Uncommitted: 64}
 
-// outlets are the connections of a process in a tight world.
+// gatedConns holds the connections of a process in a world with tight limits.
 type gatedConns struct {
 	all     []*gatedConn
 	clients [clientConns]*gatedConn
 }
 
-// outlet is a connection that a process reads. nil is one without limits, as in other worlds.
+// gatedConn is a connection that a process reads from, subject to backpressure. A nil gatedConn has no limits.
 type gatedConn struct {
 	p         *process
-	unordered bool // frames that need not wait overtake those that do
+	unordered bool // Frames that need not wait overtake those that do.
 	held      changelog.OutputQueue
-	frames    []heldFrame // that held has
+	frames    []heldFrame // the frames in held
 	unread    []input
-	reads     int // how many inputs were read
+	reads     int // the number of inputs read
 }
 
-// heldFrame is a reply or an answer that waits.
+// heldFrame is a reply or a saga response that waits for the log.
 type heldFrame struct {
 	output
 	size  int
 	wrote logRange
-	reads int // of its outlet when it came
+	reads int // the connection's reads when the frame was queued
 }
 
-// written are the records that the log has got by an input.
+// logRange is the range of log records that one input produced.
 type logRange struct{ from, to uint64 }
 
-// input is a command, an order or an answer.
+// input is an unread command, saga request or saga response.
 type input struct {
 	size   int
 	handle func()
 }
 
-// newOutlet returns a new connection of a process.
+// newGatedConn returns a new connection of p, or nil in worlds without tight limits.
 func newGatedConn(p *process, apart bool) *gatedConn {
 	if !p.w.o.Faults.TightLimits {
 		return nil
@@ -63,7 +66,7 @@ func newGatedConn(p *process, apart bool) *gatedConn {
 	return o
 }
 
-// outletOf returns a client's connection to a process.
+// connTo returns the client's connection to p.
 func (c *client) connTo(p *process) *gatedConn {
 	o := &p.conns.clients[c.index%clientConns]
 	if *o == nil {
@@ -72,7 +75,7 @@ func (c *client) connTo(p *process) *gatedConn {
 	return *o
 }
 
-// read has the process take an input, once it reads the connection.
+// read queues an input. The process calls handle when it reads the input from the connection.
 func (o *gatedConn) read(size int, handle func()) {
 	if o == nil {
 		handle()
@@ -98,7 +101,7 @@ func (o *gatedConn) read(size int, handle func()) {
 	}
 }
 
-// resume reads what waits, until the connection is crowded.
+// resume reads queued input until a limit is exceeded.
 func (o *gatedConn) resume() {
 	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tightLimits.Exceeded(&o.held, p.conns.held(), p.log)); {
 		next := o.unread[0]
@@ -108,24 +111,24 @@ func (o *gatedConn) resume() {
 	}
 }
 
-// send lets output leave a process by a connection, once the log is safe up to a position.
+// send sends output on the connection once the log is committed up to the position that the output depends on.
 func (o *gatedConn) send(p *process, size int, wrote logRange, out output) {
 	if o == nil || out.after <= p.written && (o.unordered || o.held.Empty()) {
 		p.gate(out.after, out.leave)
 		return
 	}
-	size = max(size, 1) // that a client waits has no text
+	size = max(size, 1) // The notification that a client is blocked has no text.
 	o.held.Add(make([]byte, size), out.after)
 	o.frames = append(o.frames, heldFrame{out, size, wrote, o.reads})
 }
 
-// release lets the output go that need not wait any more, and has the connections read again.
+// release sends the output that no longer has to wait, and resumes reading from the connections.
 func (all *gatedConns) release(safe uint64) {
 	for _, o := range all.all {
 		for left := len(o.held.Release(safe)); left > 0; {
 			f := o.frames[0]
 			if o.frames, left = o.frames[1:], left-f.size; f.after > safe {
-				o.p.w.fail("output leaves node %d that depends on %d, and the log is safe up to %d", o.p.number, f.after, safe)
+				o.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d", o.p.number, f.after, safe)
 			}
 			f.leave()
 		}
@@ -135,7 +138,7 @@ func (all *gatedConns) release(safe uint64) {
 	}
 }
 
-// held returns how many bytes of output wait.
+// held returns the total number of bytes of held output.
 func (all *gatedConns) held() (bytes int64) {
 	for _, o := range all.all {
 		bytes += int64(o.held.Len())
@@ -143,12 +146,12 @@ func (all *gatedConns) held() (bytes int64) {
 	return bytes
 }
 
-// waits tells whether a connection has output that waits, or input.
+// waits reports whether any connection has held output or unread input.
 func (all *gatedConns) waits() bool {
 	return slices.ContainsFunc(all.all, func(o *gatedConn) bool { return len(o.frames)+len(o.unread) > 0 })
 }
 
-// full tells whether a peer is too slow to get more commands. Sockets hold nothing here.
+// full reports whether the peer is too far behind to be sent more commands. Socket buffers are not simulated.
 func (s *peerConn) full() bool {
 	if s.remoteEnd == nil {
 		return false
@@ -160,8 +163,9 @@ func (s *peerConn) full() bool {
 	return unsent > maxUnsentBytes
 }
 
-// checkLimits checks that held output and unsafe records exceed their limits only by what has come of each connection since that was last read: so by
-// the calls that it had under way then. Records count that the reading of a command on one key, or of an order, has made.
+// checkLimits checks that held output and uncommitted records exceed their limits only by what each connection has
+// produced since it was last read, that is, by the calls that were in progress then. It counts only the records that
+// resulted from reading a single-key command or a saga request.
 func (w *World) checkLimits() {
 	for _, n := range w.machines() {
 		p := n.p
@@ -178,11 +182,11 @@ func (w *World) checkLimits() {
 				}
 			}
 			if held += int64(own); own >= tightLimits.Output {
-				w.fail("node %d has read a connection with %d bytes of held output", p.number, own)
+				w.fail("node %d read from a connection with %d bytes of held output", p.number, own)
 			}
 		}
 		if held >= tightLimits.TotalOutput || unsafe >= tightLimits.Uncommitted {
-			w.fail("node %d has read connections with %d bytes of held output, and %d of unsafe records", p.number, held, unsafe)
+			w.fail("node %d read from connections with %d bytes of held output and %d bytes of uncommitted records", p.number, held, unsafe)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// claim is the race for a blocked client.
+// blockedWait is the state of a blocked client. Several events race to end the wait, and the first to claim it wins.
 type blockedWait struct {
 	claimed bool
 	op      *op
@@ -26,14 +26,14 @@ func (c *blockedWait) tryClaim() bool {
 }
 
 const (
-	// blockMost is the longest that most clients wait, in milliseconds; a few wait
-	// until all is calm.
+	// maxBlockTime is the longest timeout of most blocked clients, in milliseconds. One in ten waits up to twenty times
+	// as long.
 	maxBlockTime = 500
-	// forever is longer than any world.
+	// forever is longer than any simulation runs.
 	forever = 10 * lifetime
 )
 
-// block is a gateway's part in a blocked call: see gateway/session.
+// block does what package session does when a call blocks.
 func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 	p := o.at
 	if c.at != p {
@@ -78,18 +78,18 @@ func (c *client) blockTime() int64 {
 	return c.w.rng.Int64N(maxBlockTime)
 }
 
-// remote tells whether one of the keys is on another node.
+// remote reports whether any of the keys is on another node.
 func (p *process) remote(keys [][]byte) bool {
 	d := p.env.Topology.Load()
 	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.IsLocal(p.env.ShardOf(key)) })
 }
 
-// resumed returns the op that serves a blocked one.
+// resume returns a new op that continues the blocked op o.
 func (o *op) resume(p *process) *op {
 	return &op{client: o.client, at: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs()}
 }
 
-// served is a reply that a shard of the same node gives, which has claimed the client.
+// served handles the reply of a local shard that has claimed the blocked client.
 func (c *client) served(o *op, out string) {
 	served := o.resume(o.at)
 	served.args = servedAt(o.args, out)
@@ -104,8 +104,8 @@ func (c *client) served(o *op, out string) {
 	c.connTo(o.at).send(o.at, len(out), logRange{}, output{o.at.last(), func() { served.reply(out, false) }})
 }
 
-// servedAt returns the words of a pop from several lists as the shard has served it:
-// at one of them, which need not be the first that is there.
+// servedAt narrows the arguments of a pop from several lists to the list that the shard served it from. That need not
+// be the first list that exists.
 func servedAt(args []string, out string) []string {
 	if v, rest := reply.Parse([]byte(out)); args[0] == "BLPOP" && v.Len == 2 {
 		key, _ := reply.Parse(rest)
@@ -114,7 +114,7 @@ func servedAt(args []string, out string) []string {
 	return args
 }
 
-// unblock takes the client's waiter out of its queues.
+// unblock removes the client's waiter from its queues.
 func (c *client) unblock() {
 	if b := c.wait; b != nil && c.at != nil {
 		c.at.sagas.RemoveWaiter(b.b.Waiter, b.b.DB, b.b.Keys)
@@ -122,7 +122,7 @@ func (c *client) unblock() {
 	c.wait = nil
 }
 
-// timeUp ends the waiting if nobody else has.
+// timeOut ends the wait, unless another event has already claimed it.
 func (c *client) timeOut(wait *blockedWait) {
 	if c.wait != wait || !wait.tryClaim() {
 		return
@@ -131,9 +131,8 @@ func (c *client) timeOut(wait *blockedWait) {
 	c.finishCall()
 }
 
-// replaced is after a new directory: clients that wait for keys of shards that are
-// elsewhere, or empty now, begin anew, as these have forgotten them, and so do those
-// that wait for a node which has gone down.
+// onTopologyChange retries the client's blocked call if one of its shards has moved or restarted, because the shard has
+// lost the waiter. It also retries if the primary of one of its shards has gone down.
 func (c *client) onTopologyChange(before, now *topology.Topology) {
 	was := make([]uint64, len(before.Assignments))
 	for i := range was {
@@ -158,20 +157,20 @@ func (c *client) outdated(now, was []uint64) bool {
 	})
 }
 
-// anew runs the blocked call once more.
+// retryBlocked runs the blocked call again.
 func (c *client) retryBlocked() {
 	wait := c.wait
 	if !wait.tryClaim() {
 		return
 	}
-	c.w.trace("begins anew: %v", wait.op)
+	c.w.trace("retrying blocked call: %v", wait.op)
 	c.unblock()
 	again := wait.op.resume(c.at)
 	c.at.submit(again, c.w.call(again, wait.call.Cmd))
 }
 
-// unblocked is when all is calm: clients that still wait must have nothing to wait
-// for no longer. They are sent away, and the run ends after the last of them.
+// allUnblocked reports whether no client is still blocked. It is called once the cluster has settled, and checks that
+// no blocked client could have been served.
 func (w *World) allUnblocked() bool {
 	ended := true
 	for _, c := range w.clients {
@@ -185,7 +184,7 @@ func (w *World) allUnblocked() bool {
 	return ended
 }
 
-// checkUnready looks for a client that waits although there is what it waits for.
+// checkNotServable fails the run if key holds what the blocked client is waiting for.
 func (w *World) checkNotServable(wait *blockedWait, key []byte) {
 	for _, n := range w.nodes[1:] {
 		s := n.p.shards[w.o.Setup.slots.Shard(slotOf(key))]
@@ -195,7 +194,7 @@ func (w *World) checkNotServable(wait *blockedWait, key []byte) {
 		var k keyspace.Key
 		s.engine.KS.Key(&k, wait.b.DB, key)
 		if r := s.engine.KS.Peek(&k); r != 0 && s.engine.KS.Kind(r) == wait.b.Waiter.Kind {
-			w.fail("%s is there, and nobody serves %v", key, wait.op)
+			w.fail("key %s is ready, but the blocked call is not served: %v", key, wait.op)
 		}
 	}
 }

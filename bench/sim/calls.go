@@ -7,17 +7,17 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// Few keys of each kind, so that calls meet.
+// There are only a few keys of each type, so that calls conflict often.
 const (
 	accounts     = 5
 	pointers     = 2
 	lists        = 3
 	sets         = 3
 	texts        = 3
-	expiringKeys = 3 // which end after a while
+	expiringKeys = 3 // keys with a TTL
 )
 
-// account is worth startBalance before the first transfer, as it is not there then.
+// account returns the key of a random account. An account does not exist before its first transfer.
 func (c *client) account() string     { return fmt.Sprint("account", c.w.rng.IntN(accounts)) }
 func (c *client) pointer() string     { return fmt.Sprint("pointer", c.w.rng.IntN(pointers)) }
 func (c *client) list() string        { return fmt.Sprint("list", c.w.rng.IntN(lists)) }
@@ -28,7 +28,7 @@ func (c *client) number() string      { return strconv.Itoa(c.w.rng.IntN(10)) }
 
 func expiringKey(i int) string { return fmt.Sprint("brief", i) }
 
-// tag is a value that nobody else writes.
+// uniqueValue returns a value that no other call writes.
 func (c *client) uniqueValue() string {
 	c.w.values++
 	return fmt.Sprint("v", c.w.values)
@@ -36,8 +36,8 @@ func (c *client) uniqueValue() string {
 
 func (c *client) side() string { return []string{"LEFT", "RIGHT"}[c.w.rng.IntN(2)] }
 
-// follow moves money from the account that a pointer names: a key that nobody
-// knows before the script runs.
+// pointerScript transfers money from the account that a pointer key names. That account's key is not known until the
+// script runs.
 const pointerScript = `
 local from = redis.call('GET', KEYS[1])
 if not from then return redis.call('SET', KEYS[1], ARGV[1]) end
@@ -46,7 +46,7 @@ redis.call('INCRBY', ARGV[1], ARGV[2])
 redis.call('SET', KEYS[1], ARGV[1])
 return {from, redis.call('GET', from), redis.call('GET', ARGV[1])}`
 
-// kinds are the random calls, each as often as its weight.
+// callKinds lists the generators of random calls, with their relative frequencies.
 var callKinds = []struct {
 	weight int
 	make   func(c *client) *op
@@ -66,7 +66,7 @@ var callKinds = []struct {
 	{3, (*client).sorted},
 }
 
-// company are those of which most can be carried out with others.
+// batchableCalls lists the generators whose calls can usually join a batch.
 var batchableCalls = []func(c *client) *op{(*client).transfer, (*client).readAll, (*client).onExpiringKeys, (*client).onExpiringKeys}
 
 func (c *client) random() *op {
@@ -104,14 +104,14 @@ func (c *client) transfer() *op {
 	return &op{args: []string{saga.ExecName}, queue: [][]string{{"DECRBY", c.account(), n}, {"INCRBY", c.account(), n}}}
 }
 
-// inDatabases is a transaction in two databases.
+// inDatabases returns a transaction that spans two databases.
 func (c *client) inDatabases() *op {
 	return &op{args: []string{saga.ExecName}, queue: [][]string{
 		{"INCR", c.account()}, {"SELECT", "1"}, {"DECR", c.account()}, {"SELECT", "0"}, {"MGET", c.account(), c.text()},
 	}}
 }
 
-// watched is WATCH and, as the next such call, EXEC.
+// watched alternately returns a WATCH and the EXEC that depends on it.
 func (c *client) watched() *op {
 	if c.watch == nil {
 		return &op{args: []string{saga.WatchName, c.account(), c.text()}}
@@ -121,7 +121,7 @@ func (c *client) watched() *op {
 	return o
 }
 
-// widen locks one key first and then, with it, all.
+// widenScript locks one key and then, while holding it, all keys.
 const widenScript = `redis.call('INCR', KEYS[1]); return redis.call('DBSIZE')`
 
 func (c *client) script() *op {
@@ -131,9 +131,8 @@ func (c *client) script() *op {
 	return &op{args: []string{"EVAL", pointerScript, "1", c.pointer(), c.account(), c.number()}}
 }
 
-// Scripts that declare their keys. The first two run in a workspace to their end; the third
-// pushes what blocked clients wait for; the last finds a key that it has not declared
-// after it has written.
+// These scripts declare their keys. The first two run entirely in a workspace, and the third pushes elements that
+// blocked clients wait for. The last one accesses an undeclared key after it has already written.
 const (
 	payScript = `
 local left = redis.call('DECRBY', KEYS[1], ARGV[1])
@@ -160,7 +159,7 @@ func (c *client) declaredScript() *op {
 	)
 }
 
-// sorted is a SORT that finds out from a set which accounts, and other keys, it reads.
+// sorted returns a SORT whose BY and GET keys depend on the members of a set.
 func (c *client) sorted() *op {
 	from := c.set()
 	return c.pick(
@@ -216,7 +215,7 @@ func (c *client) moveElement() *op {
 	).fill(c, []string{"RPUSH", a, c.uniqueValue(), c.uniqueValue()}, []string{"LPUSH", b, c.uniqueValue()})
 }
 
-// fill gives an EXEC its queue.
+// fill sets the queued commands if o is an EXEC, and returns o.
 func (o *op) fill(_ *client, queue ...[]string) *op {
 	if o.args[0] == saga.ExecName {
 		o.queue = queue
@@ -251,14 +250,13 @@ func (c *client) onOneKey() *op {
 	)
 }
 
-// span is how long a brief key lives, in milliseconds: about as long as a saga that
-// reads it, or some calls.
+// ttl returns a random TTL in milliseconds, between the duration of one saga and that of several calls.
 func (c *client) ttl() string {
 	return fmt.Sprint(c.w.between(1, []int64{10, 100, 1000}[c.w.rng.IntN(3)]))
 }
 
 func (c *client) onExpiringKeys() *op {
-	if c.w.o.Disks { // a crash may forget that a key has ended
+	if c.w.o.Disks { // A crash may undo an expiry.
 		return c.writeTexts()
 	}
 	a, b := c.expiringKey(), c.expiringKey()
@@ -279,6 +277,6 @@ func (c *client) onExpiringKeys() *op {
 		[]string{"GET", a},
 		[]string{"UNLINK", a, b},
 		[]string{"MSET", a, c.uniqueValue(), b, c.uniqueValue()},
-		[]string{"MSET", a, c.uniqueValue(), b}, // which is an error
+		[]string{"MSET", a, c.uniqueValue(), b}, // wrong number of arguments
 	)
 }

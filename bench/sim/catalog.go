@@ -8,25 +8,26 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// In whole worlds the catalog is the product's own: its State, and the Arbiter and Controller of a leader, which is one of the
-// processes and fails with it. Only raft is left out. Number 0 of the network stands for a quorum of voters: an entry is
-// committed when it arrives there, however late and however often, and a process can lead while it reaches that.
+// With Options.RealCatalog, the simulator runs the production catalog: its State, and the LeaseManager and Controller
+// of a leader. The leader is one of the simulated processes and fails with it. Only Raft is left out. Network address 0
+// represents a quorum of voters: an entry is committed whenever it arrives there, however late or often, and a process
+// can lead as long as it can reach that address.
 
-// agreement is the catalog of a whole world.
+// realCatalog runs the production catalog within a World.
 type realCatalog struct {
 	w               *World
 	state           *catalog.State
-	members         map[uint64][]catalog.Member // by the epochs of directories
+	members         map[uint64][]catalog.Member // by topology epoch
 	term            uint64
-	leader          *leader // nil: there is none
-	leaderlessSince int64   // since when the voters have not heard of a leader, 0: they have
-	// era counts blackouts: what was proposed before one is lost with it.
+	leader          *leader // nil if there is no leader
+	leaderlessSince int64   // when the voters lost contact with the leader, or 0
+	// blackouts counts cluster-wide power losses. Each of them discards the proposals that are in flight.
 	blackouts     int
-	doubleFailure *doubleFailure // nil: no second failure is to come
-	replaced      []*node        // whose members are on other machines now
+	doubleFailure *doubleFailure // nil unless a second failure is scheduled
+	replaced      []*node        // machines whose members have been restarted elsewhere
 }
 
-// leader is a process that leads.
+// leader is the state of the process that leads the catalog.
 type leader struct {
 	p          *process
 	leases     catalog.LeaseManager
@@ -35,19 +36,20 @@ type leader struct {
 	heartbeats map[catalog.IncarnationRef]lastHeartbeat
 }
 
-// beat is the last heartbeat of a process.
+// lastHeartbeat describes the latest heartbeat from a process.
 type lastHeartbeat struct {
 	at int64
 }
 
 const (
-	// electionLeast and electionMost are after how long without a leader another one is elected.
+	// minElectionDelay and maxElectionDelay bound the time without a leader before a new one is elected, in
+	// milliseconds.
 	minElectionDelay, maxElectionDelay = 600, 1200
-	// deposes is how often a leader is replaced that is well, in a faultTick.
+	// leaderChangeRate is the probability per faultTick that a healthy leader is replaced.
 	leaderChangeRate = 0.005
 )
 
-// describe returns what a process says of itself.
+// describe returns the member record that the process reports about itself.
 func (p *process) describe() catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: topology.Member{
 		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Capabilities: topology.Capabilities{DiskID: p.dataDirID()},
@@ -56,7 +58,7 @@ func (p *process) describe() catalog.Member {
 
 func memberID(n topology.MemberNumber) string { return fmt.Sprintf("%040x", int(n)) }
 
-// newAgreement returns the catalog of a cluster of all nodes, with the shards spread evenly.
+// newRealCatalog returns the catalog of a cluster of all nodes, with the shards spread evenly.
 func newRealCatalog(w *World) *realCatalog {
 	c := &realCatalog{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	apply := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
@@ -77,7 +79,7 @@ func newRealCatalog(w *World) *realCatalog {
 	return c
 }
 
-// publish makes the state the world's directory.
+// publish derives the world's topology from the catalog's state.
 func (c *realCatalog) publish() {
 	a := &c.w.control
 	a.topo = *c.state.Topology(c.w.o.Setup.slots, "", 0, nil)
@@ -89,12 +91,12 @@ func (c *realCatalog) publish() {
 	}
 }
 
-// known returns a member as a process knows it.
+// memberSeenBy returns member n as of the topology that p has applied.
 func (c *realCatalog) memberSeenBy(p *process, n topology.MemberNumber) *catalog.Member {
 	return &c.members[p.env.Topology.Load().Epoch][n-1]
 }
 
-// propose sends an entry on its way. then, if not nil, is called in the process with each result that comes back.
+// propose sends an entry to the quorum. If then is not nil, it is called in p with each result that comes back.
 func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Result)) {
 	if p.isolated() {
 		return
@@ -108,19 +110,20 @@ func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Re
 			c.w.net.send(0, p.number, func() { p.run(func() { then(r) }) })
 		}
 	}
-	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.o.Faults.Duplicate) { // from the log of a voter that was cut off
+	// A duplicate arrives from the log of a voter that was partitioned.
+	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.o.Faults.Duplicate) {
 		c.w.after(c.w.rng.Int64N(maxCut), arrive)
 	}
 }
 
-// commit carries out an entry.
+// commit applies an entry to the catalog and checks the invariants.
 func (c *realCatalog) commit(e *catalog.Entry) catalog.Result {
 	w, before := c.w, c.w.control.topo
 	r := c.state.Apply(c.state.Applied()+1, e.Encode())
 	if !r.Changed {
 		return r
 	}
-	w.trace("the catalog has %d: %v", r.Epoch, e)
+	w.trace("catalog epoch %d: %v", r.Epoch, e)
 	c.publish()
 	switch s := &w.Stats; {
 	case e.GetDown() != nil:
@@ -147,7 +150,7 @@ func (c *realCatalog) commit(e *catalog.Entry) catalog.Result {
 	}
 	for i, a := range w.control.topo.Assignments {
 		if a.LostAt != before.Assignments[i].LostAt {
-			w.fail("the catalog gives up the data of shard %d by %v", i, e)
+			w.fail("the catalog abandons the data of shard %d in entry %v", i, e)
 		}
 	}
 	w.checkInSyncReplicas()
@@ -155,22 +158,22 @@ func (c *realCatalog) commit(e *catalog.Entry) catalog.Result {
 	return r
 }
 
-// elect makes a process the leader.
+// elect makes p the leader.
 func (c *realCatalog) elect(p *process) {
 	c.term++
 	c.w.Stats.Elections++
-	c.w.trace("node %d leads", p.number)
+	c.w.trace("node %d becomes leader", p.number)
 	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heartbeats: map[catalog.IncarnationRef]lastHeartbeat{}}
 	c.leader.leases.BecomeLeader(c.state, c.term, p.node.monotonic())
 	c.leaderlessSince = 0
 }
 
-// inTouch tells whether a process runs, and is in touch with a quorum.
+// reachesQuorum reports whether the process is running and can reach a quorum. It returns false if p is nil.
 func (p *process) reachesQuorum() bool {
 	return p != nil && !p.dead && !p.isolated() && p.w.now >= p.node.pausedUntil && !p.w.net.isCut(0, p.number) && !p.w.net.isCut(p.number, 0)
 }
 
-// tick lets the leader decide, or elects another one.
+// tick runs the leader's periodic duties, or elects a new leader.
 func (c *realCatalog) tick() {
 	w := c.w
 	if !c.leader.p.reachesQuorum() || w.o.Faults.Crash+w.o.Faults.Cut > 0 && w.chance(leaderChangeRate) {
@@ -201,7 +204,7 @@ func (c *realCatalog) tick() {
 	}
 }
 
-// view is what the leader knows.
+// view returns the leader's view of the cluster.
 func (c *realCatalog) view() catalog.View {
 	w, l := c.w, c.leader
 	v := catalog.View{Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)}}
@@ -216,10 +219,11 @@ func (c *realCatalog) view() catalog.View {
 	return v
 }
 
-// heartbeat takes one of a process, and answers it.
+// heartbeat handles a heartbeat from p and responds to it.
 func (c *realCatalog) heartbeat(p *process, seq uint64) {
 	w, l, id := c.w, c.leader, memberID(p.number)
-	if !l.p.reachesQuorum() || l.p.number == p.number && p.node.replaced && l.p != p { // raft never tells a process that its own member leads
+	// Raft never tells a process that another process of the same member is the leader.
+	if !l.p.reachesQuorum() || l.p.number == p.number && p.node.replaced && l.p != p {
 		return
 	}
 	answer := func(f func()) { w.net.send(0, p.number, func() { p.run(f) }) }
@@ -228,13 +232,13 @@ func (c *realCatalog) heartbeat(p *process, seq uint64) {
 	case verdict == catalog.Ack:
 		answer(func() { p.renew(func(l *catalog.Lease) { l.Acked(seq, epoch) }) })
 	case c.state.Superseded(id, p.incarnation):
-		answer(func() { p.node.crash(w.delay()) }) // it starts anew
+		answer(func() { p.node.crash(w.delay()) }) // The node restarts.
 	case verdict == catalog.UnknownIncarnation && !p.dead:
 		c.join(p)
 	}
 }
 
-// join is what the leader does for a process that wants to be a member, as cluster.judged does.
+// join handles a process's request to join, as the leader does in package cluster.
 func (c *realCatalog) join(p *process) {
 	w, n := c.w, p.node
 	e := catalog.NewJoin(p.describe(), nil, p.clock())

@@ -9,58 +9,58 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// op is one call of a client, or one serving of a blocked call.
+// op is one call of a client, or one resumption of a blocked call.
 type op struct {
 	client *client
-	at     *process // whose gateway has taken it
+	at     *process // the process whose gateway received the call
 	args   []string
-	queue  [][]string // of EXEC
-	// watch is the call by which the client began to watch, for EXEC.
+	queue  [][]string // the queued commands of an EXEC
+	// watch is the WATCH call that an EXEC depends on.
 	watch   *op
-	watches []saga.Watch // that it gave
-	resumed bool         // a blocked call runs once more
-	now     int64        // by its node's clock
-	began   int64        // by the true clock
-	epochs  []uint64     // of shards, as its node knew them when it began
-	attempt uint64       // of its saga, the last that has run something
-	waits   bool         // the gateway knows that the client waits
+	watches []saga.Watch // the result of a WATCH
+	resumed bool         // The op resumes a blocked call.
+	now     int64        // start time by the node's clock
+	began   int64        // start time by the true clock
+	epochs  []uint64     // the shard epochs that the node knew at the start
+	attempt uint64       // the latest attempt of its saga that ran a task
+	waits   bool         // The gateway knows that the client is blocked.
 	batching
 
-	point    *historyEntry // not nil once it has taken effect
+	point    *historyEntry // its linearization point, or nil if it has not taken effect
 	replied  bool
 	text     string // the reply
-	blocked  bool   // the reply is that the client waits
-	noEffect bool   // the reply is that nothing was done
-	unknown  bool   // the reply is that it is unknown what was done
+	blocked  bool   // The client blocked instead of getting a reply.
+	noEffect bool   // The reply says that the call had no effect.
+	unknown  bool   // The reply says that the outcome is unknown.
 }
 
-// grouping is what an op has to do with groups.
+// batching is the part of an op that concerns batches.
 type batching struct {
-	members  []*op       // of a group, which has no client
-	calls    *saga.Batch // of a group
-	batch    *op         // of which it is a member
-	excluded bool        // its group has left it out, see saga.Apart
+	members  []*op       // set if the op is a batch, which has no client
+	calls    *saga.Batch // set if the op is a batch
+	batch    *op         // the batch that the op belongs to
+	excluded bool        // Its batch excluded it. See saga.RunSeparately.
 }
 
 func (o *op) String() string {
 	if o.members != nil {
-		return fmt.Sprint("group of ", o.members)
+		return fmt.Sprint("batch of ", o.members)
 	}
 	return fmt.Sprintf("client %d: %s %v", o.client.index, strings.Join(o.args, " "), o.queue)
 }
 
-// client makes calls one after the other, to the gateway of one node after the other.
+// client makes one call at a time and occasionally reconnects to another node.
 type client struct {
 	w         *World
 	index     int
 	remaining int
-	at        *process     // that it is connected to
-	op        *op          // under way
-	watch     *op          // the last one, for the next EXEC
-	wait      *blockedWait // while it is blocked
+	at        *process     // the process that it is connected to
+	op        *op          // the call in progress
+	watch     *op          // the latest WATCH, for the next EXEC
+	wait      *blockedWait // set while the client is blocked
 }
 
-// next makes the next call.
+// next starts the client's next call.
 func (c *client) next() {
 	if c.remaining == 0 {
 		c.w.done++
@@ -79,7 +79,8 @@ func (c *client) next() {
 	c.begin(o)
 }
 
-// connect looks for a node that is there. Clients like company.
+// connect tries to connect to a running node. Half of the time it picks the node of another client, so that calls can
+// be batched.
 func (c *client) connect() {
 	c.at = nil
 	n := c.w.randomNode()
@@ -120,8 +121,8 @@ func (c *client) begin(o *op) {
 	c.watchDeadline(o, c.w.now+c.w.o.ReplyTimeout)
 }
 
-// hurry looks at a time whether the client still waits. What its node is paused for
-// does not count.
+// watchDeadline fails the run if the client is still waiting for the reply to o at the given time. A pause of its node
+// extends the deadline.
 func (c *client) watchDeadline(o *op, at int64) {
 	c.w.after(at-c.w.now, func() {
 		switch {
@@ -134,7 +135,7 @@ func (c *client) watchDeadline(o *op, at int64) {
 	})
 }
 
-// epochs returns the epochs of all shards as the process knows them.
+// epochs returns the epochs of all shards in the process's topology.
 func (p *process) epochs() (epochs []uint64) {
 	for _, assigned := range p.env.Topology.Load().Assignments {
 		epochs = append(epochs, assigned.Epoch)
@@ -163,7 +164,7 @@ func toArgs(words []string) [][]byte {
 	return args
 }
 
-// call makes what a gateway submits.
+// call builds the saga.Call that a gateway would submit for o.
 func (w *World) call(o *op, info *command.Info) *saga.Call {
 	call := &saga.Call{
 		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Resumed: o.resumed,
@@ -180,18 +181,18 @@ func (w *World) call(o *op, info *command.Info) *saga.Call {
 	return call
 }
 
-// answer is the reply to o, or that it is blocked.
+// reply delivers the reply to o, or records that its client is blocked.
 func (o *op) reply(text string, blocked bool) {
 	c := o.client
 	if o.replied {
-		c.w.fail("answered twice: %v", o)
+		c.w.fail("replied twice: %v", o)
 		return
 	}
 	o.replied, o.text, o.blocked = true, text, blocked
 	if l := c.w.ledger; l != nil {
 		l.of[o].repliedAt = c.w.now
 	}
-	c.w.trace("answered %s: %v", oneLine(text), o)
+	c.w.trace("replied %s: %v", oneLine(text), o)
 	switch {
 	case o.noEffect:
 		c.w.Stats.Failed++
@@ -208,7 +209,7 @@ func (o *op) reply(text string, blocked bool) {
 	c.finishCall()
 }
 
-// over goes on with the next call, after the watches of an EXEC have ended.
+// finishCall releases the watches of an EXEC and schedules the next call.
 func (c *client) finishCall() {
 	if w := c.op.watch; w != nil && w.at == c.at {
 		c.at.sagas.Unwatch(w.watches)
@@ -217,7 +218,7 @@ func (c *client) finishCall() {
 	c.w.after(c.w.delay()+c.w.rng.Int64N(c.w.o.Think+1), c.next)
 }
 
-// disconnected is after the crash of the process p.
+// disconnected handles the crash of process p.
 func (c *client) disconnected(p *process) {
 	if c.at != p {
 		return

@@ -6,52 +6,57 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Besides being off, and too fast or too slow, a machine's clocks may jump or stand still.
+// In addition to skew and drift, a machine's clocks may jump or freeze.
 
 const (
-	// jumpMost is by how many milliseconds a wall clock is set at most, forth or back: more than anything is remembered.
+	// maxClockJump is the largest jump of a wall clock in either direction, in milliseconds. It exceeds every retention
+	// period.
 	maxClockJump = 3600e3
-	// maxHaste is by how many thousandths monotonic clocks are too fast, or too slow, in whole worlds whose clocks are off.
+	// maxDrift is the largest drift of a monotonic clock, in parts per thousand. It applies to worlds with the real
+	// catalog and clock skew.
 	maxDrift = 100
 )
 
-// clocks are those of a node.
+// clocks holds the errors of a node's clocks.
 type clocks struct {
-	skew      int64 // of its wall clock
-	drift     int64 // by how many thousandths its monotonic clock is too fast
-	frozenFor int64 // how long that has stood still
+	skew      int64 // offset of the wall clock, in milliseconds
+	drift     int64 // how fast the monotonic clock runs ahead, in parts per thousand
+	frozenFor int64 // total milliseconds for which the monotonic clock was frozen
 }
 
-// monotonic is the clock by which the node measures times, in milliseconds.
+// monotonic returns the node's monotonic time in milliseconds.
 func (n *node) monotonic() int64 { return n.w.now + (n.w.now-startTime)*n.drift/1000 - n.frozenFor }
 
-// clock is the time as the node has it, Unix milliseconds.
+// clock returns the node's wall-clock time in Unix milliseconds.
 func (p *process) clock() int64 { return p.w.now + p.node.skew }
 
-// jump sets a node's wall clock. Its shards follow that, as the keys of a Redis do.
+// jumpClock sets the node's wall clock forward or back. Key expiry on its shards follows the jump, as it does in Redis.
 func (n *node) jumpClock() {
 	w := n.w
 	by := w.between(-maxClockJump, maxClockJump) >> w.rng.IntN(12)
 	w.Stats.Jumps++
-	w.trace("the clock of node %d is set by %d ms", n.number, by)
+	w.trace("the clock of node %d jumps by %d ms", n.number, by)
 	n.skew += by
 }
 
-// freeze stops a node with all of its clocks, as when a virtual machine is stopped. It wakes with the rest of its lease, also if it was taken over
-// meanwhile. Until that is over it may answer reads with what it had: see backdate and stale. Nothing else may go wrong.
+// freeze stops the node along with all of its clocks, like a stopped virtual machine. The node wakes with the remainder
+// of its lease, even if it has been failed over in the meantime. Until that lease expires it may serve stale reads (see
+// backdate and mayBeStale), but no other anomaly is allowed.
 func (n *node) freeze() {
 	ms, p := n.w.between(50, maxPause), n.p
 	n.w.Stats.Freezes++
 	p.thawed = n.w.now + ms
-	n.isolatedUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseDuration) // so that it does not hear of a takeover at once
-	n.w.after(ms, func() {                                             // before all that waits for the end of the pause
+	// The node must not learn of a failover immediately.
+	n.isolatedUntil = p.thawed + n.w.rng.Int64N(catalog.LeaseDuration)
+	// This runs before everything that waits for the pause to end.
+	n.w.after(ms, func() {
 		n.skew, n.frozenFor = n.skew-ms, n.frozenFor+ms
 	})
 	n.pause(ms)
 }
 
-// stale tells whether a saga has only read, and is answered by the lease with which its node has woken. What it has seen at several nodes
-// need not be of one moment.
+// mayBeStale reports whether o is a read-only saga that was answered under the lease that its node woke up with. Its
+// reads from different nodes need not form a consistent snapshot.
 func (o *op) mayBeStale() bool {
 	p, m := o.at, cmp.Or(o.batch, o).point
 	return p.w.now < p.thawed+2*catalog.LeaseDuration && m != nil && !m.wrote && !o.waits

@@ -7,21 +7,21 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// arbiter stands for the catalog: it never fails, hears the heartbeats of nodes over
-// the network, says who is down, and where shards are. Its directories reach nodes
-// late, and each at its own time.
+// controlPlane stands in for the catalog. It never fails. It receives the nodes' heartbeats over the network, declares
+// nodes down and assigns shards. Each topology that it publishes reaches each node after a separate delay.
 type controlPlane struct {
 	w               *World
 	topo            topology.Topology
-	acked           []int64 // by number: when a heartbeat was acknowledged last
+	acked           []int64 // time of the last acknowledged heartbeat, by member number
 	moves           uint64
 	lastIncarnation topology.IncarnationID
-	processes       map[topology.IncarnationID]*process // all that there were
-	catalog         *realCatalog                        // what stands behind it in a whole world, else nil
-	switchover      *simpleSwitchover                   // that is under way, nil: none
+	processes       map[topology.IncarnationID]*process // every process that has ever joined
+	// Makes the decisions if Options.RealCatalog is set, and is nil otherwise.
+	catalog    *realCatalog
+	switchover *simpleSwitchover // the switchover in progress, or nil
 }
 
-// found makes the cluster of all nodes, with the shards spread evenly.
+// bootstrap creates a cluster of all nodes, with the shards spread evenly.
 func (a *controlPlane) bootstrap() {
 	a.topo = topology.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]topology.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.processes = make([]int64, len(a.w.nodes)), map[topology.IncarnationID]*process{}
@@ -44,7 +44,7 @@ func (a *controlPlane) bootstrap() {
 		n.p.applyTopology(a.topologyFor(n.number))
 		n.p.lease.Acked(n.p.nextHeartbeat(), a.topo.Epoch)
 		if a.w.o.Replicated || a.w.o.RealCatalog {
-			n.p.log.Flush() // else its partner, or its disk, would not know of its shards
+			n.p.log.Flush() // Otherwise its replica or its disk would not know about its shards.
 			n.p.driver.bootstrap()
 		}
 	}
@@ -56,14 +56,14 @@ func (a *controlPlane) nextIncarnation() topology.IncarnationID {
 	return a.lastIncarnation
 }
 
-// copyFor returns the directory as a node gets it.
+// topologyFor returns the topology as node n sees it.
 func (a *controlPlane) topologyFor(n topology.MemberNumber) *topology.Topology {
 	d := a.topo
 	d.Self, d.Members, d.Assignments = n, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	return &d
 }
 
-// changed makes a new directory known.
+// publish advances the epoch and sends the new topology to all nodes.
 func (a *controlPlane) publish() {
 	a.topo.Epoch++
 	a.broadcast()
@@ -77,7 +77,7 @@ func (a *controlPlane) broadcast() {
 	}
 }
 
-// lag is how late a directory reaches a node.
+// lag returns a random delay for the delivery of a topology, in milliseconds.
 func (a *controlPlane) lag() int64 {
 	if a.w.chance(a.w.o.Faults.Lag) {
 		a.w.Stats.Late++
@@ -98,7 +98,7 @@ func (a *controlPlane) sendTopology(p *process, d *topology.Topology, ms int64) 
 	})
 }
 
-// heartbeat takes one of a process, and answers it.
+// heartbeat handles a heartbeat from p and responds to it.
 func (a *controlPlane) heartbeat(p *process, seq uint64) {
 	m := a.topo.Member(p.number)
 	switch {
@@ -106,10 +106,10 @@ func (a *controlPlane) heartbeat(p *process, seq uint64) {
 		a.catalog.heartbeat(p, seq)
 		return
 	case p.superseded:
-		a.w.net.send(0, p.number, func() { p.run(func() { p.node.crash(a.w.delay()) }) }) // it starts anew
+		a.w.net.send(0, p.number, func() { p.run(func() { p.node.crash(a.w.delay()) }) }) // The node restarts.
 		return
 	case p.incarnation < m.Incarnation:
-		return // a process that is gone
+		return // The heartbeat is from a previous incarnation.
 	case p.incarnation > m.Incarnation:
 		a.join(m, p)
 		return
@@ -127,12 +127,12 @@ func (a *controlPlane) heartbeat(p *process, seq uint64) {
 	})
 }
 
-// join takes a node back whose process was started again: its shards are empty, but for what its disk has.
+// join readmits a node whose process has restarted. Its shards are empty unless its disk holds their data.
 func (a *controlPlane) join(m *topology.Member, p *process) {
 	if a.w.o.Replicated && m.Incarnation != 0 {
-		a.failOver(m) // whose last process has ended
+		a.failOver(m) // Its previous process has exited.
 	}
-	a.w.trace("node %d joins again", p.number)
+	a.w.trace("node %d rejoins", p.number)
 	if m.DiskID != 0 {
 		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
@@ -154,7 +154,7 @@ func (a *controlPlane) join(m *topology.Member, p *process) {
 	a.publish()
 }
 
-// tick finds out who is down.
+// tick declares nodes down whose heartbeats are overdue, and starts their failovers.
 func (a *controlPlane) tick() {
 	if a.catalog != nil {
 		a.catalog.tick()
@@ -177,8 +177,7 @@ func (a *controlPlane) tick() {
 	}
 }
 
-// unsettled tells that a shard moves, or a node is not up or not in its newest
-// incarnation.
+// unsettled reports whether a shard is moving, a node is down, or a node's latest incarnation has not joined yet.
 func (a *controlPlane) unsettled() bool {
 	for i := range a.topo.Assignments {
 		if a.topo.Assignments[i].MoveTarget != 0 {
@@ -193,7 +192,7 @@ func (a *controlPlane) unsettled() bool {
 	return false
 }
 
-// move begins to move a shard.
+// startMove tries to start moving a random shard to a random node.
 func (a *controlPlane) startMove() {
 	i := a.w.rng.IntN(len(a.topo.Assignments))
 	to := a.w.randomNode().number
@@ -203,7 +202,8 @@ func (a *controlPlane) startMove() {
 		return
 	}
 	if a.w.o.Faults.DoubleFailure > 0 && a.catalog.state.MoveReducesReplication(a.catalog.state.ByNumber(from.Number), a.catalog.state.ByNumber(to)) {
-		return // as in the product; in other worlds no node fails before all have their copies
+		// Production refuses such a move too. In other worlds, no node fails until all shards are fully replicated.
+		return
 	}
 	if a.catalog != nil {
 		a.catalog.commit(catalog.NewMoveBegin(i, assigned.Epoch, memberID(to)))
@@ -215,7 +215,7 @@ func (a *controlPlane) startMove() {
 	a.publish()
 }
 
-// end asks for the switch to the target of a move, or to give the move up.
+// proposeMoveEnd asks the catalog to commit or abort a move.
 func (a *controlPlane) proposeMoveEnd(p *process, m *move, commit bool) {
 	switch {
 	case a.catalog == nil:
@@ -227,7 +227,7 @@ func (a *controlPlane) proposeMoveEnd(p *process, m *move, commit bool) {
 	}
 }
 
-// endMove is the switch to the target of a move, or gives the move up.
+// endMove commits or aborts a move, and reports whether that had any effect.
 func (a *controlPlane) endMove(shard int, move uint64, commit bool) bool {
 	assigned := &a.topo.Assignments[shard]
 	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == topology.Down {

@@ -14,37 +14,37 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// storage is a process's log on the disk of its node. What it has not written when it crashes is lost, and so
-// must be all that depends on it: nothing of that leaves the process before, see gate.
+// storage is a process's log on the disk of its node. A crash loses everything that has not been written, so no output
+// that depends on unwritten records may leave the process. See gate.
 type storage struct {
 	p              *process
-	store          *persist.Store            // nil: the node has no disk
-	log            *changelog.Log            // nil: likewise
-	written        uint64                    // position in the log
-	writeScheduled bool                      // it will write what there is
-	changed        map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
-	preparedAt     map[changelog.Saga]uint64 // where the log says that they are prepared
+	store          *persist.Store // nil if the node has no disk
+	log            *changelog.Log // nil if the node has no disk
+	written        uint64         // the log position up to which records are written
+	writeScheduled bool
+	changed        map[changelog.Saga]bool   // sagas that have written; false once their prepare record is in the log
+	preparedAt     map[changelog.Saga]uint64 // the log position of each saga's prepare record
 	recoveredTxns  *coordinator.RecoveredTxns
-	recovered      map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
+	recovered      map[int]replay.Shard // shards of a previous process, held until the topology decides their fate
 	waiting        []output
-	recoveryPoints *recovery.Node // nil: there are no blackouts
-	driver         *storeDriver   // nil: nothing is synced but for marks, and the disk never fails
+	recoveryPoints *recovery.Node // nil in worlds without blackouts
+	driver         *storeDriver   // if nil, the disk never fails and is synced only for recovery points
 	replicationState
 }
 
-// output waits for the log to be written up to a position.
+// output is a message that is held back until the log is written up to a position.
 type output struct {
 	after uint64
 	leave func()
 }
 
-// open begins to write to the node's disk, and reads what is there.
+// open recovers the contents of the node's disk and starts logging to it.
 func (s *storage) open(p *process) {
 	if s.p = p; p.node.disk == nil {
 		return
 	}
 	log := changelog.New()
-	log.EnablePatches(1) // also of the smallest collections, as here all are
+	log.EnablePatches(1) // Patch even the smallest collections, because all collections here are small.
 	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
 	s.driver = newStoreDriver(p, &o)
 	store, found, err := persist.Open(o)
@@ -75,14 +75,14 @@ func (s *storage) open(p *process) {
 	for i := range found.Prepared {
 		p.w.Stats.Recovered++
 		s.changed[found.Prepared[i].Saga] = false
-		p.w.trace("node %d: saga %d was prepared", p.number, found.Prepared[i].ID)
+		p.w.trace("node %d: recovered prepared saga %d", p.number, found.Prepared[i].ID)
 	}
 	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
 		p.w.fail("node %d: %v", p.number, err)
 	}
 }
 
-// close ends the process's use of the disk. What it has not written is lost.
+// close releases the disk. Records that the process has not written are lost.
 func (s *storage) close() {
 	n := s.p.node
 	if s.store == nil {
@@ -91,7 +91,7 @@ func (s *storage) close() {
 	if s.driver != nil {
 		s.driver.stop()
 	} else {
-		n.disk = n.disk.AfterProcessExit() // without what the store still writes
+		n.disk = n.disk.AfterProcessExit() // Exclude whatever the store writes while closing.
 	}
 	if s.p.image == nil {
 		s.p.image = n.disk
@@ -101,14 +101,14 @@ func (s *storage) close() {
 		retained.KS.Close()
 	}
 	s.free()
-	for _, r := range s.replicas { // the order has no effect
+	for _, r := range s.replicas { // Iteration order does not matter.
 		if !r.ended {
 			r.end().Close()
 		}
 	}
 }
 
-// last returns the position of what the process has done last.
+// last returns the log position of the process's latest change.
 func (s *storage) last() uint64 {
 	if s.log == nil {
 		return 0
@@ -116,7 +116,7 @@ func (s *storage) last() uint64 {
 	return s.log.Last()
 }
 
-// gate lets output leave the process once its log is written up to a position.
+// gate calls leave once the log is written up to the position after.
 func (s *storage) gate(after uint64, leave func()) {
 	if s.log == nil || after <= s.written {
 		leave()
@@ -125,7 +125,8 @@ func (s *storage) gate(after uint64, leave func()) {
 	s.waiting = append(s.waiting, output{after, leave})
 }
 
-// settle is called when something may have changed. It sees to it that the log is written, a little later.
+// scheduleWrite arranges for the log to be written after a short delay. It must be called whenever something may have
+// changed.
 func (s *storage) scheduleWrite() {
 	p := s.p
 	if s.log == nil || s.writeScheduled || s.log.Last() <= s.written {
@@ -145,7 +146,7 @@ func (s *storage) scheduleWrite() {
 	})
 }
 
-// release lets the output go that need not wait any more.
+// release sends the output that no longer has to wait.
 func (s *storage) release() {
 	if w := s.p.w; w.o.RealCatalog {
 		s.written = s.log.Committed()
@@ -160,14 +161,14 @@ func (s *storage) release() {
 }
 
 const (
-	// slowWrites is how often records wait for up to writeMost milliseconds before they are written.
+	// slowWriteRate is the probability that a log write is delayed by up to maxWriteDelay milliseconds.
 	slowWriteRate = 0.1
 	maxWriteDelay = 200
 )
 
-// folder is the number of the node's folder, 0: it has no disk.
+// dataDirID returns the ID of the node's data directory, or 0 if it has no disk.
 func (s *storage) dataDirID() uint64 {
-	if s.driver != nil && s.p.w.o.Replicated { // each process has a new disk
+	if s.driver != nil && s.p.w.o.Replicated { // Each process gets a new disk.
 		return s.p.incarnation<<16 | uint64(s.p.number)
 	}
 	if s.log == nil || s.p.w.o.Replicated {
@@ -176,13 +177,14 @@ func (s *storage) dataDirID() uint64 {
 	return uint64(s.p.number)
 }
 
-// has tells whether the disk has the data of a shard.
+// hasShard reports whether the disk holds the current data of a shard.
 func (s *storage) hasShard(shard int, assigned *topology.Assignment) bool {
 	retained, ok := s.recovered[shard]
 	return ok && assigned.Matches(topology.StoredShard{Shard: shard, Epoch: retained.Epoch, MoveID: retained.Move})
 }
 
-// revive opens a shard with what an earlier process had, if that is its data; false: it is not.
+// openRecovered opens the shard with data from a previous process, a failover or a switchover. It returns false if
+// there is no current data.
 func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 	p := s.p
 	if assigned.FromSwitchover() && p.w.o.RealCatalog {
@@ -210,20 +212,20 @@ func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 	return true
 }
 
-// restore gives a shard its prepared sagas back.
+// restorePrepared restores the prepared sagas of the shard.
 func (s *shardNode) restorePrepared(txns *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
 	if err := txns.RestoreShard(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
-	if !s.p.superseded { // what those have set or deleted ends with them
+	if !s.p.superseded { // Keys that those sagas set or deleted share the sagas' outcome.
 		s.overdueAtOpen = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
 		s.overdueDeleted = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.overdueAtOpen, key) })
 		s.early = early
 	}
 }
 
-// drop forgets a shard that an earlier process had, and another node has now.
+// drop discards a shard that a previous process held and that now belongs to another node.
 func (s *storage) drop(index int) {
 	if retained, ok := s.recovered[index]; ok {
 		delete(s.recovered, index)
@@ -233,7 +235,7 @@ func (s *storage) drop(index int) {
 	}
 }
 
-// ran notes that a saga has run a task.
+// noteTask records that a saga has run a task.
 func (s *storage) noteTask(t *engine.Task) {
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	if _, known := s.changed[id]; s.log != nil && t.Wrote && !known {
@@ -241,33 +243,35 @@ func (s *storage) noteTask(t *engine.Task) {
 	}
 }
 
-// commits notes that a saga commits on a shard. If it was prepared, the others know too.
+// noteCommit records that a saga commits on a shard, and which log position its commit depends on. If the saga was
+// prepared, the other participants know the outcome too.
 func (s *storage) noteCommit(t *engine.Task) {
 	o := s.p.w.calls[t.Saga]
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	switch wrote, known := s.changed[id]; {
 	case o == nil || o.point == nil || o.attempt != t.Attempt:
-	case !known && s.p.w.firstPreparer(id) != nil: // whoever takes over from this heir commits it too
+	case !known && s.p.w.firstPreparer(id) != nil: // Any later successor of this promoted process commits it too.
 		was := s.p.w.firstPreparer(id)
 		o.point.readOnly = o.waits
 		o.point.dependsOn(was, was.preparedAt[id])
 	case wrote || !known:
-		o.point.readOnly = !wrote || o.waits // a place in a queue is not in the log
+		o.point.readOnly = !wrote || o.waits // A position in a wait queue is not logged.
 		o.point.dependsOn(s.p, s.last())
-	default: // the only participant decides by itself, even if no partner has its promise yet
+	default: // A sole participant decides on its own, even if no replica holds its prepare record yet.
 		o.point.readOnly = o.waits
 		o.point.dependsOn(s.p, s.preparedAt[id])
 	}
 }
 
-// depends notes that what happened at a moment is lost if the process crashes before it has written so much.
+// dependsOn records that the entry is lost if p crashes before its log is written up to the position after.
 func (m *historyEntry) dependsOn(p *process, after uint64) {
 	if p.log != nil && after > p.written {
 		m.at, m.after = p, after
 	}
 }
 
-// forget takes back what has happened beyond the end of the process's log. Nobody may have heard of it.
+// discardHistoryAfter removes the history entries that depend on records beyond the end of the process's log. It fails
+// the run if a client was already told about one of them.
 func (s *storage) discardHistoryAfter(end uint64) {
 	p, w := s.p, s.p.w
 	retained := w.history[:0:0]
@@ -277,10 +281,11 @@ func (s *storage) discardHistoryAfter(end uint64) {
 			continue
 		}
 		w.Stats.Discarded++
-		w.trace("is forgotten: %v", m.op)
+		w.trace("discarded from history: %v", m.op)
 		if o := m.op; o != nil {
-			if o.replied && !o.unknown && !(o.noEffect && p.superseded) { // which may commit what its successor has said no to
-				w.fail("its client has the reply, and it is not on the disk: %v", o)
+			// A superseded process may commit a saga that its successor has voted against.
+			if o.replied && !o.unknown && !(o.noEffect && p.superseded) {
+				w.fail("acknowledged but not on disk: %v", o)
 			}
 			o.point = nil
 		}

@@ -7,37 +7,40 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// In worlds with three copies two nodes fail within five seconds: any one, and then its heir, the catalog's leader or any other. Nothing
-// may be lost then. A link that breaks meanwhile is a third failure, which may cost a copy, and so is a partner that is dropped as it is too far behind. After that the second node only stands still.
+// In worlds with a replication factor of 3, two nodes fail within five seconds: first any node, and then the node
+// promoted in its place, the catalog's leader or any other node. No data may be lost. A link that breaks in the
+// meantime counts as a third failure, because it may cost a replica, and so does a replica that is removed for lagging.
+// After such a failure the second node is only paused.
 
 const (
-	maxSecondFailureDelay = 5000 // between the two failures
-	// soonMost is how long after a takeover an heir fails that is to fail soon. That is before or after it has heard of it.
+	maxSecondFailureDelay = 5000 // the longest time between the two failures, in milliseconds
+	// maxPromotedFailureDelay is the longest time between a failover and the failure of a promotedSoon target. The node
+	// may or may not have learned of its promotion by then.
 	maxPromotedFailureDelay = 150
 )
 
-// How the second node is chosen, and when it fails.
+// Which node fails second, and when.
 const (
 	anyLater = iota
 	leaderLater
 	promotedLater
-	promotedSoon    // after the catalog has made it that
-	promotedSharing // while it asks a holder
+	promotedSoon    // just after the catalog has promoted it
+	promotedSharing // while it is querying a surviving replica
 	numTargets
 )
 
-// double is a failure that another one is to follow.
+// doubleFailure is a failure that will be followed by a second one.
 type doubleFailure struct {
 	first      *process
-	promoted   *process // nil: there is none yet
+	promoted   *process // nil until the failover
 	target     int
-	linkFaults int // what harmed returned at the first failure
+	linkFaults int // the result of World.linkFaults at the first failure
 }
 
-// harmed counts the faults of links.
+// linkFaults returns the number of link faults so far.
 func (w *World) linkFaults() int { return w.Stats.Cuts + w.Stats.BrokenLinks + w.Stats.TooSlow }
 
-// strikeTwice lets a node fail, and another one after it.
+// startDoubleFailure fails one node and schedules the failure of another.
 func (w *World) startDoubleFailure() {
 	c, n := w.control.catalog, w.randomNode()
 	if c.doubleFailure != nil || w.net.anyCut() || !n.mayFail() {
@@ -53,7 +56,7 @@ func (w *World) startDoubleFailure() {
 	w.after(ms, d.failSecond)
 }
 
-// knock makes a node crash, if it may, or stand still.
+// crashOrPause usually crashes the node if mayCrash is set, and pauses it otherwise.
 func (n *node) crashOrPause(mayCrash bool) {
 	if w := n.w; mayCrash && w.rng.IntN(4) > 0 {
 		n.crash(w.between(50, maxDowntime))
@@ -63,7 +66,7 @@ func (n *node) crashOrPause(mayCrash bool) {
 	}
 }
 
-// named tells that the catalog has made a process the heir of another one.
+// onPromotion is called when the catalog has promoted successor in place of was.
 func (w *World) onPromotion(was, successor *process) {
 	if d := w.control.catalog.doubleFailure; d != nil && d.first == was {
 		if d.promoted = successor; d.target == promotedSoon {
@@ -72,14 +75,14 @@ func (w *World) onPromotion(was, successor *process) {
 	}
 }
 
-// sharing tells that an heir asks a holder.
+// onShareRequest is called when a promoted process queries a surviving replica.
 func (w *World) onShareRequest(successor *process) {
 	if d := w.control.catalog.doubleFailure; d != nil && d.promoted == successor && d.target == promotedSharing {
 		w.after(w.rng.Int64N(4*maxFastDelay), d.failSecond)
 	}
 }
 
-// strike is the second failure.
+// failSecond injects the second failure.
 func (d *doubleFailure) failSecond() {
 	w := d.first.w
 	c := w.control.catalog
@@ -94,7 +97,7 @@ func (d *doubleFailure) failSecond() {
 	case d.target == anyLater:
 	case d.promoted != nil:
 		p = d.promoted
-	default: // the one that most likely will be
+	default: // Pick the node that is most likely to be promoted.
 		p = w.nodes[int(d.first.number)%w.o.Nodes+1].p
 	}
 	if w.faultsStopped || p == nil || p.dead || p == d.first {
@@ -110,7 +113,7 @@ func (d *doubleFailure) failSecond() {
 	p.node.crashOrPause(w.linkFaults() == d.linkFaults)
 }
 
-// copiesWanted is how many processes are to have each shard's data.
+// replicationFactor returns how many processes should hold each shard, including the primary.
 func (o *Options) replicationFactor() int {
 	switch {
 	case o.Faults.DoubleFailure > 0:
@@ -121,8 +124,9 @@ func (o *Options) replicationFactor() int {
 	return 1
 }
 
-// inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
-// after a failure, an heir may have no holder: see ARCHITECTURE.md.
+// hasPlacedReplicas reports whether a member has all of its replicas. With a replication factor of 3, they must be
+// exactly where placement wants them. Until that holds for all members again after a failure, a promoted node may have
+// no surviving replica.
 func hasPlacedReplicas(d *topology.Topology, m *topology.Member) bool {
 	if d.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
@@ -132,7 +136,7 @@ func hasPlacedReplicas(d *topology.Topology, m *topology.Member) bool {
 		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) })
 }
 
-// lacking tells whether a partner is not known to have a shard that its owner has taken over.
+// lacksPromotedShard reports whether this node is the primary of a shard that the given replica is not known to hold.
 func lacksPromotedShard(d *topology.Topology, at topology.Replica) bool {
 	return slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
 }

@@ -7,22 +7,23 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A member is started on another machine while its old process lives, as when a pod is rescheduled. The old one keeps its clients, streams and
-// links. It is cut off from the catalog, stands still, or is well. A disk goes to the new machine, so the old process gets nothing written
-// any more. The new one asks to join all the while, also where the product would first ask the old one whether it runs.
+// A member may be started on another machine while its old process is still alive, as happens when a pod is
+// rescheduled. The old process keeps its clients, peer connections and replication links. It may be partitioned from
+// the catalog, paused or healthy. Its disk moves to the new machine, so the old process can no longer write. The new
+// process keeps asking to join, even where production code would first check whether the old one is running.
 
-// twinMost is how long an old process lives on at most.
+// maxOldProcessLife is the longest time that an old process stays alive, in milliseconds.
 const maxOldProcessLife = 10000
 
-// twin is what a node has to do with two processes of one member.
+// duplicateState is the part of a node's state that concerns two processes running as the same member.
 type duplicateState struct {
-	replaced      bool   // its member is on another machine now
-	isolatedUntil int64  // so long it has no connection to the catalog
-	overlapping   uint64 // the incarnation that was started while the one before lived
+	replaced      bool   // The member now runs on another machine.
+	isolatedUntil int64  // The node is partitioned from the catalog until this time.
+	overlapping   uint64 // the incarnation that started while its predecessor was alive
 	tenure        catalog.LeaderTenure
 }
 
-// replace starts a member anew, and lets its old process live.
+// startDuplicate restarts a member on another machine and leaves its old process running.
 func (w *World) startDuplicate() {
 	n, c := w.randomNode(), w.control.catalog
 	if n.p == nil || !n.p.serving() || !n.mayFail() {
@@ -45,7 +46,7 @@ func (w *World) startDuplicate() {
 	n.start()
 }
 
-// retire ends an old process, once that loses nothing.
+// retire kills an old process as soon as that loses no data.
 func (n *node) retire() {
 	if p := n.p; p != nil && n.w.o.Replicated && !p.superseded && !p.mayStop() {
 		n.w.after(faultTick, func() { n.retire() })
@@ -54,7 +55,7 @@ func (n *node) retire() {
 	n.crash(0)
 }
 
-// machines returns all nodes, and those whose members are elsewhere now while their old processes live.
+// machines returns all nodes, plus the machines whose old processes are still alive after their members moved.
 func (w *World) machines() []*node {
 	c := w.control.catalog
 	if c == nil || len(c.replaced) == 0 {
@@ -64,16 +65,17 @@ func (w *World) machines() []*node {
 	return slices.Concat(w.nodes[1:], c.replaced)
 }
 
-// apart tells whether a process has no connection to the catalog, though the other one of its member may have.
+// isolated reports whether the process is partitioned from the catalog. Another process of the same member may not be.
 func (p *process) isolated() bool { return p.w.now < p.node.isolatedUntil }
 
-// lastEnded returns the incarnation of which a process that wants to join says that it has ended, as cluster.lastEnded does; 0: none.
+// lastEnded returns the incarnation that a joining process declares to have exited, or 0 if there is none. It mirrors
+// the logic in package cluster.
 func (p *process) lastEnded() uint64 {
 	n, c := p.node, p.w.control.catalog
 	switch {
 	case p.w.now-n.started < catalog.MinRestartTime:
 	case p.incarnation != n.overlapping:
-		if p.incarnation%2 == 0 { // others do not know that the last process has ended
+		if p.incarnation%2 == 0 { // Only half of the processes know that their predecessor has exited.
 			return p.incarnation - 1
 		}
 	case c.leader.p == p && n.tenure.OutlastsLeases(c.term, n.monotonic()):
@@ -83,7 +85,8 @@ func (p *process) lastEnded() uint64 {
 	return 0
 }
 
-// succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
+// checkSuccession checks a join that the catalog has just applied. If the member's previous process is still alive, it
+// must not hold a lease.
 func (w *World) checkSuccession(before *topology.Topology, n topology.MemberNumber) {
 	last := before.Member(n)
 	was := w.control.processes[last.IncarnationID]
@@ -91,7 +94,7 @@ func (w *World) checkSuccession(before *topology.Topology, n topology.MemberNumb
 		return
 	}
 	if was.superseded = true; was.lease.Valid(was.node.monotonic()) {
-		w.fail("node %d has another process, and the old one has a lease", n)
+		w.fail("node %d has a new incarnation while the old one holds a lease", n)
 	}
 	w.Stats.Outlived++
 	was.discardHistoryAfter(was.written)

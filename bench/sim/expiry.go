@@ -7,13 +7,13 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// A key whose time has come ends at one known moment, as calls do: when its shard sees
-// that, on an access or by itself. Which time it is at a shard, only the shard knows. So the reference has no time, and removes keys
-// when shards did. Whoever has seen the key at another place of the history than he
-// could, or an end of a key that has no time, is found there. It has ended even if the
-// saga that saw it first is undone: others may have seen it too.
+// Like a call, the expiry of a key has a known linearization point: when its shard notices it, either on access or in
+// the background. Only the shard knows its own time, so the reference node has no clock and removes each key at the
+// point where the shard did. The replay then detects any call that saw a key when it should not have, and any expiry of
+// a key without a TTL. An expiry stands even if the saga that first noticed it is rolled back, because other calls may
+// have observed it too.
 
-// witness is told of the keys that end at a shard.
+// expiryObserver records the keys that expire on a shard.
 type expiryObserver struct{ s *shardNode }
 
 // Expired implements keyspace.Events.
@@ -21,7 +21,7 @@ func (h expiryObserver) Expired(k *keyspace.Key) {
 	e, w := h.s.engine, h.s.p.w
 	e.Expired(k)
 	if e.Closed() {
-		return // it is a copy that nobody sees
+		return // No client can see a closed shard.
 	}
 	name := string(k.Name)
 	if i := slices.Index(h.s.undoneExpiries, name); i >= 0 {
@@ -34,17 +34,16 @@ func (h expiryObserver) Expired(k *keyspace.Key) {
 	}
 }
 
-// heed makes the shard's keyspace, which is a new one, tell of keys that end.
+// observeExpiry installs an expiryObserver. It must be called whenever the shard gets a new keyspace.
 func (s *shardNode) observeExpiry() { s.engine.KS.Events = expiryObserver{s} }
 
-// gone notes that a key has ended, before the command that is running now and has
-// found that out.
+// recordExpiry adds the expiry of a key to the history, just before the running command that noticed it.
 func (w *World) recordExpiry(s *shardNode, key string) {
 	w.Stats.Expired++
-	w.trace("shard %d: the time of %s has come", s.index, key)
+	w.trace("shard %d: key %s expires", s.index, key)
 	m := &historyEntry{shard: s.index, expiredKey: key, definite: true, at: s.p}
 	if s.p.log != nil {
-		m.after = s.p.last() + 1 // the record comes with the end of the command
+		m.after = s.p.last() + 1 // The record is appended when the command finishes.
 	}
 	at := len(w.history)
 	if w.running != nil {
@@ -53,8 +52,7 @@ func (w *World) recordExpiry(s *shardNode, key string) {
 	w.history = slices.Insert(w.history, at, m)
 }
 
-// lookAtBriefs has all shards see whose time has come, as the state at the end is to be
-// compared.
+// expireOverdueKeys makes all shards expire their overdue keys, so that the final states can be compared.
 func (w *World) expireOverdueKeys() {
 	for _, n := range w.nodes[1:] {
 		for _, s := range n.p.shards {
@@ -76,10 +74,10 @@ func (s *shardNode) eachExpiringKey(f func(*keyspace.Key)) {
 	}
 }
 
-// overdue returns the keys whose time has come, and that have not ended yet.
+// overdue returns the keys that are past their expiry time but have not been removed yet.
 func (s *shardNode) overdue() (keys []string) {
 	alive := keysOf(s.engine, 0)
-	s.eachExpiringKey(func(k *keyspace.Key) { // which has its slot for itself
+	s.eachExpiringKey(func(k *keyspace.Key) { // Each of these keys is alone in its slot.
 		if name := string(k.Name); !slices.Contains(alive, name) && s.engine.KS.SlotLen(0, slotOf(k.Name)) > 0 {
 			keys = append(keys, name)
 		}
@@ -87,8 +85,9 @@ func (s *shardNode) overdue() (keys []string) {
 	return keys
 }
 
-// linger brings back the keys that a shard opens with although they have ended: a saga saw that, and the process was lost before the saga's
-// record. As in Redis DBSIZE counts such a key. Whoever else looks at it ends it again first.
+// restoreOverdue brings back keys that had already expired but are present when a shard opens. That happens when a saga
+// noticed the expiry and the process died before the saga's record was written. As in Redis, DBSIZE counts such a key,
+// and any other access expires it again first.
 func (r *reference) restoreOverdue(m *historyEntry) {
 	for _, key := range m.overdue {
 		if by := r.expiredBy[key]; by != nil && (by.dead || by.superseded) {
@@ -97,24 +96,24 @@ func (r *reference) restoreOverdue(m *historyEntry) {
 	}
 }
 
-// expire removes a key whose time has come.
+// expire removes an expired key from the reference node.
 func (r *reference) expire(m *historyEntry) {
 	var k keyspace.Key
 	ks := r.handle.Engine.KS
 	ks.Key(&k, 0, []byte(m.expiredKey))
 	at := ks.Peek(&k)
 	if at == 0 && r.expiredBy[m.expiredKey] != nil && r.expiredBy[m.expiredKey].dead {
-		return // the process that saw it first had not written it down
+		return // The process that first noticed the expiry died before logging it.
 	}
 	r.expiredBy[m.expiredKey] = m.at
 	if at == 0 || ks.Arena.Expiry(at) == 0 {
-		r.w.fail("the time of %s has come; one after the other it has none", m.expiredKey)
+		r.w.fail("key %s expired, but has no TTL in the serial replay", m.expiredKey)
 		return
 	}
 	ks.Remove(&k, at)
 }
 
-// spared notes the keys that linger after all, as the prepared saga that had removed them is aborted.
+// restoreAbortedDeletes records overdue keys that reappear because the prepared saga that removed them was aborted.
 func (s *shardNode) restoreAbortedDeletes() {
 	if s.undoEarlyExpiries(); len(s.overdueDeleted) == 0 {
 		return
@@ -126,14 +125,15 @@ func (s *shardNode) restoreAbortedDeletes() {
 	s.overdueDeleted = slices.DeleteFunc(s.overdueDeleted, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
 }
 
-// earlyEnd is the end of a key that only a prepared saga has seen, at a process that was lost then. By the time of the shard's next process
-// the key has not ended yet.
+// earlyExpiry is an expiry that only a prepared saga observed, on a process that then died. By the clock of the shard's
+// next process, the key has not expired yet.
 type earlyExpiry struct {
 	*historyEntry
 	expiry int64
 }
 
-// endedEarly returns the early ends in the data that a shard opens with, before its prepared sagas are back.
+// earlyExpiries returns the early expiries in the data that the shard opens with. It must be called before the prepared
+// sagas are restored.
 func (s *shardNode) earlyExpiries() (ends []earlyExpiry) {
 	for i := range expiringKeys {
 		name := expiringKey(i)
@@ -153,7 +153,8 @@ func (s *shardNode) earlyExpiries() (ends []earlyExpiry) {
 	return ends
 }
 
-// takeBack takes early ends out of the history whose sagas were aborted: the keys are as they were, and nobody has heard otherwise.
+// undoEarlyExpiries removes early expiries from the history if their sagas were aborted. The keys are then unchanged,
+// and no client has observed otherwise.
 func (s *shardNode) undoEarlyExpiries() {
 	w := s.p.w
 	s.early = slices.DeleteFunc(s.early, func(e earlyExpiry) bool {
@@ -165,7 +166,7 @@ func (s *shardNode) undoEarlyExpiries() {
 	})
 }
 
-// expiryOf returns when a key of a shard ends; 0: never, or it is not there, or its time has come.
+// expiryOf returns the expiry time of a key. It returns 0 if the key has no TTL, does not exist or is overdue.
 func (s *shardNode) expiryOf(name string) int64 {
 	if !slices.Contains(keysOf(s.engine, 0), name) {
 		return 0

@@ -11,21 +11,23 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// In whole worlds heirs and holders run the product's package takeover. That waits for the holders' answers, so it runs as a
-// coroutine. Meanwhile the heir serves, may fail, and follows no further directory.
+// With the real catalog, promoted nodes and surviving replicas run the production package failover. It blocks while
+// waiting for the surviving replicas, so it runs as a coroutine. Meanwhile the promoted node keeps serving and may
+// fail, but applies no further topology.
 
-// shareFor is how long an heir waits for a holder's answer.
+// shareTimeout is how many milliseconds a promoted node waits for a surviving replica to respond.
 const shareTimeout = 1000
 
-// heir is a process while it takes over from others.
+// promotion is the coroutine state of a process while it is being promoted.
 type promotion struct {
-	yield    func(struct{}) bool // waits; false: the process has ended
-	resume   func()              // nil: the process takes nothing over just now
+	yield    func(struct{}) bool // suspends the coroutine; returns false if the process has exited
+	resume   func()              // nil unless a promotion is in progress
 	stop     func()
-	deferred []*topology.Topology // that have come meanwhile
+	deferred []*topology.Topology // topologies that arrived during the promotion
 }
 
-// takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
+// promoteAll performs the switchovers and failovers that a new topology assigns to the process, and calls then when
+// they are complete.
 func (p *process) promoteAll(before, d *topology.Topology, then func()) {
 	h := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
@@ -53,7 +55,8 @@ func (p *process) promoteAll(before, d *topology.Topology, then func()) {
 	h.resume()
 }
 
-// abdicate is what a process does that hears of its own takeover, as gateway.Follow does: it ends its links, and closes its shards, which its log says.
+// stepDown does what a production node does when it learns that it has been failed over: it closes its replication
+// links and then its shards. Closing a shard is logged.
 func (p *process) stepDown() {
 	p.w.Stats.SteppedDown++
 	for _, o := range p.senders {
@@ -67,18 +70,19 @@ func (p *process) stepDown() {
 	p.scheduleWrite()
 }
 
-// freeCopies frees the copies of processes that have ended, unless the product keeps them.
+// freeReplicas frees the replicas of processes that have exited, unless production code would still keep them.
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
-	for of, was := range p.w.control.processes { // the order has no effect
+	for of, was := range p.w.control.processes { // Iteration order does not matter.
 		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !failover.Needed(d, of) && !failover.HoldsOutcomes(d, of) {
 			r.end().Close()
 		}
 	}
 }
 
-// inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
-// earlier process of the heir's node has taken it over.
+// promoteFrom finishes this process's replica of a failed process's log and returns the resulting state. That fixes the
+// end of the log permanently. It returns nil if there is no replica because a previous process of this node already
+// performed the failover.
 func (p *process) promoteFrom(of topology.IncarnationID) *replay.State {
 	w, links := p.w, failover.Links{}
 	r := p.replicas[w.control.processes[of]]
@@ -99,7 +103,7 @@ func (p *process) promoteFrom(of topology.IncarnationID) *replay.State {
 	}
 	all, err := failover.Promote(p.env.Topology.Load(), of, awaitedReplica{r}, copies, links)
 	if err != nil && !p.dead {
-		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
+		w.fail("node %d cannot be promoted in place of incarnation %d: %v", p.number, of, err)
 	}
 	if p.dead {
 		all.Close()
@@ -112,18 +116,19 @@ func (p *process) promoteFrom(of topology.IncarnationID) *replay.State {
 			r.parts = append(r.parts, c)
 		}
 	}
-	if !p.superseded { // else its own heir tells where the logs end
+	if !p.superseded { // Otherwise its own successor determines where the logs end.
 		r.finalizeLog()
 	}
 	return all
 }
 
-// cut notes that the log ends where this copy does, and so do those that the copy has a part of.
+// finalizeLog records that the primary's log ends where this replica ends. It does the same for the logs that were
+// merged into the replica.
 func (r *replica) finalizeLog() {
 	was, w := r.primary, r.primary.w
-	w.trace("node %d has the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
+	w.trace("node %d holds the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
 	if r.position < was.written {
-		w.fail("node %d takes over the log of %d up to %d, which was safe up to %d", r.at.number, was.number, r.position, was.written)
+		w.fail("node %d is promoted with the log of node %d up to %d, but it was committed up to %d", r.at.number, was.number, r.position, was.written)
 	}
 	was.logEnd = new(r.position)
 	was.discardHistoryAfter(r.position)
@@ -137,7 +142,8 @@ func (r *replica) finalizeLog() {
 	}
 }
 
-// promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
+// firstPreparer returns the first process that prepared the saga and was then failed over under the real catalog, or
+// nil if there is none.
 func (w *World) firstPreparer(id changelog.Saga) *process {
 	for n := topology.IncarnationID(1); n <= w.control.topo.LastIncarnationID; n++ {
 		if p := w.control.processes[n]; p != nil && p.logEnd != nil && p.preparedAt[id] != 0 {
@@ -147,8 +153,9 @@ func (w *World) firstPreparer(id changelog.Saga) *process {
 	return nil
 }
 
-// backdate is for a call that has just run on a shard. If that was taken over meanwhile, as its process stood still, the call has seen the shard
-// as it was then. So that is its moment, if it had begun by then, or the process was frozen.
+// backdate corrects the linearization point of a call that has just run on the shard. If the shard was failed over
+// while its process was paused, the call saw the shard as it was before the failover. The call is moved to that point
+// if it had started by then or if the process was frozen.
 func (s *shardNode) backdate(o *op) {
 	w := s.p.w
 	if !s.p.superseded {
@@ -163,29 +170,29 @@ func (s *shardNode) backdate(o *op) {
 	}
 }
 
-// Freeze implements takeover.Copy.
+// Freeze implements failover.Replica.
 func (r *replica) Freeze() bool {
 	r.frozen = true
 	return !r.ended
 }
 
-// With implements takeover.Copy.
+// WithLog implements failover.Replica.
 func (r *replica) WithLog(f func(failover.Log)) {
 	if r.drain(); !r.ended {
 		f(r)
 	}
 }
 
-// End implements takeover.Copy.
+// Finish implements failover.Replica.
 func (r *replica) Finish() (*replay.State, error) { return r.end(), nil }
 
-// Standby implements takeover.Log.
+// Standby implements failover.Log.
 func (r *replica) Standby() *standby.Standby { return r.standby }
 
-// Position implements takeover.Log.
+// Position implements failover.Log.
 func (r *replica) Position() uint64 { return r.position }
 
-// After implements takeover.Log.
+// After implements failover.Log.
 func (r *replica) After(position uint64) []byte {
 	if position > r.position || r.position-position > uint64(len(r.tail)) {
 		return nil
@@ -193,7 +200,7 @@ func (r *replica) After(position uint64) []byte {
 	return slices.Clone(r.tail[len(r.tail)-int(r.position-position):])
 }
 
-// Append implements takeover.Log.
+// Append implements failover.Log.
 func (r *replica) Append(records []byte) {
 	r.at.w.Stats.Extended++
 	frame := append(standby.AppendRecordsHeader(nil, r.position+uint64(len(records))), records...)
@@ -201,10 +208,10 @@ func (r *replica) Append(records []byte) {
 	r.apply(frame)
 }
 
-// holder is a link as a takeover.Link.
+// survivorLink adapts a replicationLink to failover.Link.
 type survivorLink struct{ l *replicationLink }
 
-// Ask implements takeover.Link.
+// Request implements failover.Link.
 func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failover.Message, ok bool) {
 	p, w, request, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
@@ -232,7 +239,7 @@ func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failov
 		if dead := needs(); dead != nil {
 			a, agrees = failover.Respond(r.standby, dead, &request, inherits)
 			if agrees && inherits {
-				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, request.Of, p.number, dead.position)
+				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d", r.at.number, request.Of, p.number, dead.position)
 				r.parts = append(r.parts, dead)
 			}
 		}
@@ -254,11 +261,11 @@ func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failov
 	return answer, ok
 }
 
-// End implements takeover.Link.
+// Close implements failover.Link.
 func (h survivorLink) Close() { h.l.broken = true }
 
-// checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
-// answers for. A copy that is behind is looked at once it has carried out all.
+// checkSurvivors checks that each surviving replica in the catalog holds its shard, either in its replica of the
+// primary or in that of a process that the primary succeeded. A lagging replica is checked once it has caught up.
 func (w *World) checkSurvivors() {
 	d := &w.control.topo
 	for i, a := range d.Assignments {
@@ -272,7 +279,7 @@ func (w *World) checkSurvivors() {
 				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
 			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
-				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
+				w.fail("node %d is listed as a surviving replica of shard %d but does not hold it", at.number, i)
 			}
 		}
 	}

@@ -8,30 +8,32 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// files are a node's disk as one process uses it. A job waits at each change, but for those of the log's files, which the store makes
-// with its mutex held. What a process has written and not synced stays so when it crashes.
+// faultyFS is a node's disk as one process sees it. A job yields before each modification, except for those of log
+// segments, which the store makes with its mutex held. Data that a process has written but not synced remains unsynced
+// when it crashes.
 type faultyFS struct {
 	*vfs.Memory
 	d         *storeDriver
 	fullUntil int64
-	newest    string               // the segment that was created last
-	sizes     map[string]*fileSize // of the segments
+	newest    string               // the most recently created segment
+	sizes     map[string]*fileSize // by file name
 	holes     []hole
-	// vouched is up to where the log was safe when its last frame was written.
+	// durableBound is the commit position at the time that the last frame was written.
 	durableBound uint64
 }
 
-// size tells how long a file is, and how much of it a sync has dealt with.
+// fileSize holds the length of a file and the length of the prefix that a sync has covered.
 type fileSize struct{ written, synced int }
 
-// hole is what a failed sync has not written. It can be read until the power is lost, and no later sync writes it.
+// hole is a byte range that a failed sync did not write. It stays readable until a power loss, and no later sync writes
+// it.
 type hole struct {
 	name     string
 	from, to int
-	replaced bool // another file has the name, once the directory is synced
+	replaced bool // The name refers to another file once the directory is synced.
 }
 
-// slowSync is how long a slow sync takes, in milliseconds.
+// slowSync is the duration of a slow sync, in milliseconds.
 const slowSync = 2000
 
 var (
@@ -49,14 +51,15 @@ func newFaultyFS(d *storeDriver) *faultyFS {
 	return f
 }
 
-// fill makes the disk have no room for a while.
+// fill makes the disk full for ms milliseconds.
 func (f *faultyFS) fill(ms int64) {
 	w := f.d.p.w
 	w.trace("the disk of node %d is full for %d ms", f.d.p.number, ms)
 	f.fullUntil = max(f.fullUntil, w.now+ms)
 }
 
-// refuse is disk.Memory.Fail. Room that was reserved does not help, as on a system that cannot reserve any.
+// injectDiskFull is the failure hook of the in-memory disk. Reserved space does not help, as on a system without
+// preallocation.
 func (f *faultyFS) injectDiskFull(op, _ string) error {
 	w := f.d.p.w
 	if f.d.ctx.Err() != nil || w.faultsStopped || w.now >= f.fullUntil || op != "write" && op != "create" && op != "reserve" {
@@ -67,7 +70,8 @@ func (f *faultyFS) injectDiskFull(op, _ string) error {
 	return errDiskFull
 }
 
-// change changes the disk, unless the process has ended. With waits a job waits before that.
+// change runs do, which modifies the disk, unless the process has exited. If waits is set, the running job yields
+// first.
 func (f *faultyFS) change(waits bool, do func() error) error {
 	if waits {
 		f.d.step()
@@ -78,7 +82,7 @@ func (f *faultyFS) change(waits bool, do func() error) error {
 	return do()
 }
 
-// Create implements disk.FS.
+// Create implements vfs.FS.
 func (f *faultyFS) Create(name string) (vfs.File, error) {
 	h := &faultyFile{f: f, name: name}
 	return h, f.change(!isSegment(name), func() (err error) {
@@ -93,7 +97,7 @@ func (f *faultyFS) Create(name string) (vfs.File, error) {
 	})
 }
 
-// Append implements disk.FS.
+// Append implements vfs.FS.
 func (f *faultyFS) Append(name string) (vfs.File, error) {
 	h, err := f.Memory.Append(name)
 	if b, _ := f.ReadFile(name); f.sizes[name] == nil {
@@ -102,7 +106,7 @@ func (f *faultyFS) Append(name string) (vfs.File, error) {
 	return &faultyFile{h, f, name}, err
 }
 
-// Rename implements disk.FS.
+// Rename implements vfs.FS.
 func (f *faultyFS) Rename(from, to string) error {
 	return f.change(true, func() error {
 		f.replace(to)
@@ -110,19 +114,19 @@ func (f *faultyFS) Rename(from, to string) error {
 	})
 }
 
-// replace notes that a name is another file's.
+// replace records that name now refers to a different file.
 func (f *faultyFS) replace(name string) {
 	for i := range f.holes {
 		f.holes[i].replaced = f.holes[i].replaced || f.holes[i].name == name
 	}
 }
 
-// Remove implements disk.FS.
+// Remove implements vfs.FS.
 func (f *faultyFS) Remove(name string) error {
 	return f.change(name != f.newest, func() error { return f.Memory.Remove(name) })
 }
 
-// Truncate implements disk.FS.
+// Truncate implements vfs.FS.
 func (f *faultyFS) Truncate(name string, to int64) error {
 	return f.change(false, func() error {
 		f.sizes[name] = &fileSize{int(to), int(to)}
@@ -130,7 +134,7 @@ func (f *faultyFS) Truncate(name string, to int64) error {
 	})
 }
 
-// SyncDir implements disk.FS.
+// SyncDir implements vfs.FS.
 func (f *faultyFS) SyncDir() error {
 	return f.change(true, func() error {
 		had := len(f.holes)
@@ -140,14 +144,14 @@ func (f *faultyFS) SyncDir() error {
 	})
 }
 
-// file is one of them.
+// faultyFile is an open file of a faultyFS.
 type faultyFile struct {
 	vfs.File
 	f    *faultyFS
 	name string
 }
 
-// Write implements disk.File.
+// Write implements vfs.File.
 func (h *faultyFile) Write(b []byte) (n int, err error) {
 	f := h.f
 	err = f.change(!isSegment(h.name), func() error {
@@ -161,7 +165,7 @@ func (h *faultyFile) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Sync implements disk.File. It takes its time before and after the file is durable.
+// Sync implements vfs.File. Time passes both before and after the file becomes durable.
 func (h *faultyFile) Sync() error {
 	f, d, w := h.f, h.f.d, h.f.d.p.w
 	ms, fails := w.delay(), d.running != nil && w.chance(d.faults.Fail)
@@ -178,7 +182,7 @@ func (h *faultyFile) Sync() error {
 		if s.synced = s.written; !fails {
 			return h.File.Sync()
 		}
-		w.trace("node %d: a sync of %s fails", d.p.number, h.name)
+		w.trace("node %d: sync of %s fails", d.p.number, h.name)
 		w.Stats.FailedSyncs++
 		if d.lastHealthy = w.now; isSegment(h.name) {
 			f.holes = append(f.holes, hole{name: h.name, from: from, to: s.written})

@@ -12,8 +12,7 @@ import (
 
 func slotOf(key []byte) uint16 { return slot.Of(key) }
 
-// forwarded is a command on one key on its way to its shard: what gateway/session and
-// gateway/peer do with it.
+// forwarded is a single-key command on the way to its shard. It models the forwarding in packages session and peer.
 type forwarded struct {
 	p        *process
 	op       *op
@@ -23,13 +22,13 @@ type forwarded struct {
 	ended    bool
 }
 
-// How long a command looks for its shard, and how often, as in gateway/session.
+// The time limit for routing a command and the longest delay between retries, in milliseconds, as in package session.
 const (
 	routeTimeout  = 5000
 	maxRetryDelay = 50
 )
 
-// forward sends a command on one key to its shard.
+// forward sends a single-key command to its shard.
 func (p *process) forward(o *op, info *command.Info) {
 	f := &forwarded{p: p, op: o, cmd: info, deadline: p.w.now + routeTimeout, wait: 1}
 	f.send()
@@ -42,14 +41,14 @@ func (f *forwarded) end(text string) {
 	f.ended = true
 	f.op.noEffect, f.op.unknown = isNoEffectReply(text), isUnknownReply(text)
 	if f.op.noEffect && f.cmd.CannotWrite() {
-		f.op.noEffect, f.op.unknown = false, true // it may have read: see gateway/session
+		f.op.noEffect, f.op.unknown = false, true // The command may have been executed as a read. See package session.
 	}
 	f.op.reply(text, false)
 }
 
 func (f *forwarded) fail(reason reply.Error) { f.end("-" + string(reason) + "\r\n") }
 
-// unknown is when the stream has broken that the command was sent over.
+// connectionLost fails the command because the connection that carried it has broken.
 func (f *forwarded) connectionLost() {
 	if f.cmd.CannotWrite() {
 		f.fail(errNodeDown)
@@ -58,7 +57,7 @@ func (f *forwarded) connectionLost() {
 	}
 }
 
-// again sends the command once more after a while.
+// retry resends the command after a backoff, or fails it if its deadline has passed.
 func (f *forwarded) retry() {
 	if f.p.w.now > f.deadline {
 		f.fail(errNodeBusy)
@@ -107,7 +106,7 @@ func (f *forwarded) send() {
 	handle := func() {
 		var r wire.Request
 		if err := wire.ParseRequest(slices.Clone(b), p.env.Table, &r); err != nil {
-			p.w.fail("a request does not come through: %v", err)
+			p.w.fail("cannot decode forwarded command: %v", err)
 			return
 		}
 		req := r.ToEngine(nil, s.to.clock())
@@ -123,8 +122,7 @@ func (f *forwarded) send() {
 	f.transmit(p, s.to, func() { s.remoteEnd.read(len(b), handle) })
 }
 
-// cross brings a request or its reply to another process. If it is lost the stream has
-// broken.
+// transmit carries a request or its reply to another process. Losing the message counts as a broken connection.
 func (f *forwarded) transmit(from, to *process, deliver func()) {
 	w := f.p.w
 	if w.chance(w.o.Faults.Drop) {
@@ -132,14 +130,13 @@ func (f *forwarded) transmit(from, to *process, deliver func()) {
 		return
 	}
 	w.after(w.delay(), func() { f.arrive(from, to, deliver) })
-	if w.net.isCut(from.number, to.number) { // else whoever sees that the stream is broken says so
+	if w.net.isCut(from.number, to.number) { // Both ends eventually notice that the connection is broken.
 		w.net.detectBreak(f.p.number, to.number)
 		w.net.detectBreak(f.p.number, from.number)
 	}
 }
 
-// arrive delivers what is under way once the link is there again, unless the stream has
-// been given up by then.
+// arrive delivers a message once the link is up, unless the command has failed by then.
 func (f *forwarded) arrive(from, to *process, deliver func()) {
 	w := f.p.w
 	switch {
@@ -150,8 +147,8 @@ func (f *forwarded) arrive(from, to *process, deliver func()) {
 	}
 }
 
-// run runs the request at its shard, and answers by the connection that has brought it. If that is not there the command looks for it
-// once more.
+// run executes the request on its shard and replies on the connection that it arrived on. If the shard is not there,
+// the command is routed again.
 func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func(text string)) {
 	w, o := s.p.w, f.op
 	out := &reply.Writer{Proto: reply.RESP2}
@@ -200,7 +197,7 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func
 	})
 }
 
-// back does something at the node of the client, from where the shard is.
+// runAtOrigin runs do on the client's node, starting from the process that holds the shard.
 func (f *forwarded) runAtOrigin(from *process, do func()) {
 	if from == f.p {
 		f.p.after(0, do)

@@ -8,32 +8,31 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// moment is a place in the history: a call takes effect, or a shard loses its data,
-// or all who watch keys of a shard are to be told that these have changed, or a key
-// whose time has come ends.
+// historyEntry is one event in the linearized history: a call takes effect, a shard loses its data, a shard reopens and
+// invalidates its watches, or a key expires.
 type historyEntry struct {
 	op         *op
-	shard      int // without op
+	shard      int // used if op is nil
 	emptied    bool
-	expiredKey string // a key, if it is its end
-	// sure: it has taken effect. Until then a decision is on record, but nobody has
-	// followed it yet, and if it is lost with its nodes it was none.
+	expiredKey string // set if the entry is an expiry
+	// definite is set once the call has certainly taken effect. Until then a decision may exist, but no shard has acted
+	// on it, and it is void if it is lost along with its nodes.
 	definite bool
-	// What happened is lost if the process at crashes before its log is written up to after.
+	// The entry is lost if process at crashes before its log is written up to the position after.
 	at          *process
 	after       uint64
-	wrote       bool     // a task of its saga has changed something
-	readOnly    bool     // it has changed nothing: if its client has the reply, that depends on what was written
-	abortedBy   *process // that has aborted its saga, and given the locks back
+	wrote       bool     // A task of the saga has written.
+	readOnly    bool     // The call changed nothing, so a reply that was delivered depends only on written records.
+	abortedBy   *process // a process that aborted the saga and released its locks
 	localShards localShardLosses
-	shards      []int // the shards at which its saga has
-	// Without op: the epoch under which the shard opens, and when.
+	shards      []int // the shards on which the saga has run
+	// If op is nil, epoch and opened say under which epoch and at what time the shard opened.
 	epoch   uint64
 	opened  int64
-	overdue []string // keys that it has then, whose time has come
+	overdue []string // keys that were past their expiry time when the shard opened
 }
 
-// happened makes this the moment of o.
+// recordEffect appends the linearization point of o to the history.
 func (w *World) recordEffect(o *op) *historyEntry {
 	if o.point != nil {
 		w.fail("takes effect twice: %v", o)
@@ -44,7 +43,7 @@ func (w *World) recordEffect(o *op) *historyEntry {
 	return o.point
 }
 
-// unhappened takes it back, when o has not taken effect after all.
+// retractEffect removes o from the history because it did not take effect after all.
 func (w *World) retractEffect(o *op) {
 	for i := len(w.history) - 1; i >= 0; i-- {
 		if w.history[i] == o.point {
@@ -55,27 +54,27 @@ func (w *World) retractEffect(o *op) {
 	o.point = nil
 }
 
-// lost notes that a shard has begun anew, empty. Between the crash of its node and
-// now nobody could see it, nor its time.
+// recordShardLoss records that a shard has restarted empty. Neither its data nor its time was observable between the
+// crash of its node and now.
 func (w *World) recordShardLoss(shard int) {
 	w.clockBounds[shard] = clockBound{}
 	w.history = append(w.history, &historyEntry{shard: shard, emptied: true, definite: true})
 	markShardLoss(w.history, w.history[len(w.history)-1])
 }
 
-// spoiled notes that a shard has forgotten who watches its keys.
+// recordShardOpen records that a shard has opened on a new process and has therefore lost its watches.
 func (w *World) recordShardOpen(s *shardNode, epoch uint64) {
 	w.history = append(w.history, &historyEntry{shard: s.index, definite: true, epoch: epoch, opened: w.now, overdue: s.overdueAtOpen})
 	s.overdueAtOpen = nil
 }
 
-// What clients are told where there is no reply.
+// The errors that clients receive instead of a command's reply.
 const (
-	errNodeDown       reply.Error = "CLUSTERDOWN The node that has the key is down"
-	errNodeBusy       reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
-	errUnknownOutcome reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
+	errNodeDown       reply.Error = "CLUSTERDOWN The primary for this key is down"
+	errNodeBusy       reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking too long; the command had no effect"
+	errUnknownOutcome reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed"
 	errAbandoned      reply.Error = "ERR internal error: the outcome of the command is unknown"
-	errFenced         reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
+	errFenced         reply.Error = "CLUSTERDOWN This node has lost quorum"
 )
 
 func isError(text string, any ...reply.Error) bool {
@@ -87,7 +86,7 @@ func isError(text string, any ...reply.Error) bool {
 	return false
 }
 
-// saysNothingDone tells whether the reply promises that nothing was done.
+// isNoEffectReply reports whether the reply guarantees that the call had no effect.
 func isNoEffectReply(text string) bool {
 	return isError(text, saga.ErrRolledBack, saga.ErrDown, errNodeDown, errNodeBusy, errFenced)
 }
@@ -96,7 +95,7 @@ func isUnknownReply(text string) bool {
 	return isError(text, saga.ErrUnknown, errUnknownOutcome, errAbandoned)
 }
 
-// check looks at the run as a whole.
+// check verifies the complete history at the end of the run.
 func (w *World) check() {
 	if w.ledger != nil {
 		w.ledger.check()
@@ -105,11 +104,13 @@ func (w *World) check() {
 	w.expireOverdueKeys()
 	retained := w.history[:0]
 	for _, m := range w.history {
-		if o := m.op; o != nil && !m.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) { // blocked: it begins anew
-			w.trace("was lost with its nodes: %v", o)
+		// A blocked call is retried.
+		if o := m.op; o != nil && !m.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) {
+			w.trace("lost with its nodes: %v", o)
 			continue
 		}
-		if o := m.op; o != nil && o.resumed && o.blocked && o.at.superseded { // it may have seen old data, and its client hears nothing of that
+		// The call may have read stale data, but its client never sees that.
+		if o := m.op; o != nil && o.resumed && o.blocked && o.at.superseded {
 			continue
 		}
 		retained = append(retained, m)
@@ -117,17 +118,17 @@ func (w *World) check() {
 	w.history = retained
 	for _, m := range w.history {
 		if m.op != nil && m.op.noEffect {
-			w.fail("took effect, and its client was told that nothing was done: %v", m.op)
+			w.fail("took effect, but the reply said that it had no effect: %v", m.op)
 		}
 		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.point != nil && !m.excluded }) {
-			w.fail("took effect, and so did members of it by themselves: %v", o)
+			w.fail("batch took effect, and so did some of its calls individually: %v", o)
 		}
 	}
 	w.replay()
 	w.checkWatchLeaks()
 }
 
-// checkLeft looks for watches and waiters that nobody ends.
+// checkWatchLeaks checks that the shards hold no watches other than those of the clients.
 func (w *World) checkWatchLeaks() {
 	open := map[string]bool{}
 	for _, c := range w.clients {
@@ -146,12 +147,12 @@ func (w *World) checkWatchLeaks() {
 		}
 	}
 	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Freezes+w.Stats.Moved > 0 || w.o.Faults.Drop > 0 && w.o.Nodes > 1
-	if !lossy && watched != len(open) { // else the messages that end watches may have been lost
-		w.fail("%d keys are watched, and clients watch %d", watched, len(open))
+	if !lossy && watched != len(open) { // After faults, the messages that release watches may have been lost.
+		w.fail("shards have %d watched keys, but clients watch %d", watched, len(open))
 	}
 }
 
-// strip makes a long text short.
+// oneLine replaces the line breaks of a RESP reply with spaces.
 func oneLine(text string) string {
 	return strings.ReplaceAll(text, "\r\n", " ")
 }

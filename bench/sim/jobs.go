@@ -12,16 +12,16 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// The product syncs and makes checkpoints on goroutines that wait: for the disk, for a shard, for a mark. Here that same code runs in
-// coroutines, and the world goes on wherever one of them waits.
+// In production, syncs and checkpoints run on goroutines that block on the disk, a shard or a recovery point. Here the
+// same code runs in coroutines, and the simulation continues whenever one of them blocks.
 
-// jobs are the coroutines of a process.
+// jobs manages the coroutines of a process.
 type jobs struct {
 	p       *process
-	ctx     context.Context // ends with the process
+	ctx     context.Context // cancelled when the process exits
 	cancel  context.CancelFunc
 	live    []*job
-	running *job // nil: none does
+	running *job // nil outside a job
 	syncing bool
 }
 
@@ -30,10 +30,10 @@ type job struct {
 	stop  func()
 }
 
-// pollMost is after how many milliseconds at most a job looks again for what it waits for.
+// maxPollDelay is the longest time between two checks of the condition that a job waits for, in milliseconds.
 const maxPollDelay = 20
 
-// spawn runs f until it waits, and goes on with it after that.
+// spawn runs f as a coroutine, and resumes it after each wait.
 func (j *jobs) spawn(f func()) {
 	one := &job{}
 	next, stop := iter.Pull(func(yield func(int64) bool) {
@@ -58,21 +58,21 @@ func (j *jobs) spawn(f func()) {
 	resume()
 }
 
-// wait lets the world go on for a while. Outside a job no time passes.
+// wait suspends the running job for ms milliseconds. Outside a job it returns immediately.
 func (j *jobs) wait(ms int64) {
 	if j.running != nil {
 		j.running.yield(ms)
 	}
 }
 
-// await waits until done returns true, or the process has ended.
+// await waits until done returns true or the process has exited.
 func (j *jobs) await(done func() bool) {
 	for j.ctx.Err() == nil && !done() {
 		j.wait(j.p.w.between(1, maxPollDelay))
 	}
 }
 
-// stop makes all jobs run to their end. They get nothing but errors from the disk.
+// stop runs all jobs to completion. Every disk operation fails from now on.
 func (j *jobs) stop() {
 	j.cancel()
 	for _, one := range j.live {
@@ -96,22 +96,22 @@ func (j *jobs) Now() time.Time { return time.UnixMilli(j.p.node.monotonic()) }
 // Sleep implements persist.Driver.
 func (j *jobs) Sleep(d time.Duration) { j.wait(d.Milliseconds() + j.p.w.rng.Int64N(maxPollDelay)) }
 
-// Chunk implements persist.Driver.
+// ChunkSize implements persist.Driver.
 func (*jobs) ChunkSize() int { return syncChunk }
 
-// poll is marks.Node.Poll.
+// poll is the Poll hook of recovery.Node.
 func (j *jobs) poll(ctx context.Context, limit time.Duration, done func() bool) (bool, error) {
 	end := j.Now().Add(limit)
 	j.await(func() bool { return done() || j.Now().After(end) })
 	return done(), ctx.Err()
 }
 
-// Last implements marks.Catalog.
+// LastPoint implements recovery.Catalog.
 func (j *jobs) LastPoint() catalog.RecoveryPoint {
 	return j.p.w.control.catalog.state.LastRecoveryPoint()
 }
 
-// Set implements marks.Catalog.
+// SetPoint implements recovery.Catalog.
 func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 	w, answered := j.p.w, false
 	for ctx.Err() == nil && !answered {
@@ -121,7 +121,7 @@ func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 	return ctx.Err()
 }
 
-// handle returns a shard as one job reaches it.
+// handle returns a shard handle for use by one job.
 func (j *jobs) handle(i int) *shard.Handle {
 	s := j.p.shard(i)
 	h := &shard.Handle{Index: i, Mailbox: mailbox.New(), Engine: s.engine}
@@ -129,7 +129,7 @@ func (j *jobs) handle(i int) *shard.Handle {
 	return h
 }
 
-// visit runs the messages of a job on a shard, as the shard's actor does.
+// shardInvoker runs a job's messages on a shard, as the shard's actor would.
 type shardInvoker struct {
 	j *jobs
 	s *shardNode

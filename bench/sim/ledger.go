@@ -10,28 +10,28 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// A blackout takes acknowledged writes with it, so no replay can tell what must be there. In worlds with blackouts each call appends
-// a value of its own to some lists instead, and the lists tell in the end which calls have survived.
+// A blackout loses acknowledged writes, so a replay cannot determine the expected state. In worlds with blackouts, each
+// call instead appends a unique value to some lists, and the final contents of the lists show which calls survived.
 
-// books is how many lists there are.
+// ledgerLists is the number of lists.
 const ledgerLists = 6
 
-// ledger has what was done in a world with blackouts.
+// ledger records the calls, recovery points and blackouts of a world with blackouts.
 type ledger struct {
 	w              *World
 	entries        []*ledgerEntry
 	of             map[*op]*ledgerEntry
-	recoveryPoints map[uint64]recoveryPointRecord // by their rounds
+	recoveryPoints map[uint64]recoveryPointRecord // by round
 	blackouts      []lossWindow
 }
 
-// entry is a call that appends a value to lists.
+// ledgerEntry is a call that appends one value to one or more lists.
 type ledgerEntry struct {
 	op        *op
 	value     string
 	lists     []string
-	repliedAt int64 // 0: never
-	found     int   // how often the value is there in the end
+	repliedAt int64 // 0 if there was no reply
+	found     int   // occurrences of the value in the final state
 }
 
 type recoveryPointRecord struct {
@@ -39,14 +39,14 @@ type recoveryPointRecord struct {
 	began     int64
 }
 
-// span is the time from the begin of a mark to the blackout that has led back to it.
+// lossWindow is the period from the start of a recovery point to the blackout that returned the cluster to it.
 type lossWindow struct{ from, at int64 }
 
 func newLedger(w *World) *ledger {
 	return &ledger{w: w, of: map[*op]*ledgerEntry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
 }
 
-// next returns a client's next call: a command, a transaction or a script.
+// next returns a client's next call, which is a command, a transaction or a script.
 func (l *ledger) next(c *client) *op {
 	e := &ledgerEntry{value: c.uniqueValue(), op: &op{args: []string{saga.ExecName}}}
 	for _, i := range l.w.rng.Perm(ledgerLists)[:1+l.w.rng.IntN(3)] {
@@ -63,10 +63,10 @@ func (l *ledger) next(c *client) *op {
 	return e.op
 }
 
-// blackout notes one, after which the cluster goes back to this mark.
+// blackout records a blackout after which the cluster returns to the given recovery point.
 func (l *ledger) blackout(to catalog.RecoveryPoint) {
 	s := lossWindow{at: l.w.now}
-	for m := range maps.Values(l.recoveryPoints) { // of marks with the same positions the last
+	for m := range maps.Values(l.recoveryPoints) { // Among recovery points with equal positions, use the latest.
 		if slices.Equal(m.positions, to.Positions) {
 			s.from = max(s.from, m.began)
 		}
@@ -74,7 +74,7 @@ func (l *ledger) blackout(to catalog.RecoveryPoint) {
 	l.blackouts = append(l.blackouts, s)
 }
 
-// taken returns the blackout that may have taken back what a call was told, nil: there is none.
+// lossWindowOf returns the loss window in which the call was answered, or nil if there is none.
 func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
 	for i := range l.blackouts {
 		if s := &l.blackouts[i]; e.repliedAt >= s.from && e.repliedAt <= s.at {
@@ -84,14 +84,14 @@ func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
 	return nil
 }
 
-// check checks that each call is there wholly or not at all, that only what was acknowledged after a mark is lost, and that nothing has
-// survived which began after something that is lost was acknowledged.
+// check verifies three properties: every call survived entirely or not at all, only calls acknowledged after a recovery
+// point were lost, and no surviving call started after a lost call was acknowledged.
 func (l *ledger) check() {
 	w := l.w
 	found := l.values()
 	for _, e := range l.entries {
 		if e.found = found[e.value]; e.found != 0 && e.found != len(e.lists) {
-			w.fail("its value is there %d times: %v", e.found, e.op)
+			w.fail("value appears %d times: %v", e.found, e.op)
 		}
 	}
 	for _, e := range l.entries {
@@ -99,22 +99,22 @@ func (l *ledger) check() {
 		switch {
 		case e.repliedAt == 0 || o.unknown:
 		case o.noEffect && e.found > 0 && s == nil:
-			w.fail("took effect, and its client was told that nothing was done: %v", o)
+			w.fail("took effect, but the reply said that it had no effect: %v", o)
 		case o.noEffect || e.found > 0:
 		case s == nil:
-			w.fail("was acknowledged at %d, and is lost: %v", e.repliedAt-startTime, o)
+			w.fail("acknowledged at %d but lost: %v", e.repliedAt-startTime, o)
 		default:
 			w.Stats.Discarded++
 			for _, later := range l.entries {
 				if later.found > 0 && later.op.began > e.repliedAt && later.op.began <= s.at {
-					w.fail("%v is lost, and %v is there, which began after its reply", o, later.op)
+					w.fail("%v was lost, but %v survived although it started after that reply", o, later.op)
 				}
 			}
 		}
 	}
 }
 
-// values returns how often each value is in the lists.
+// values counts the occurrences of each value in the lists.
 func (l *ledger) values() map[string]int {
 	found := map[string]int{}
 	for i := range ledgerLists {

@@ -8,15 +8,17 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Without copies and disks a coordinator's node may be lost with its own half of a saga, which was prepared. Another participant may
-// get its locks only after the lost shards are open again. It cannot tell whether the client has its reply, so it commits. The saga
-// then has two moments: its lost half ran on the data from before the loss and is gone with that, and the other half runs now. The
-// replay does just that. It does so for no other saga: a coordinator that lives on must notice that a participant is lost.
+// Without replicas or disks, a coordinator's node may be lost along with its own prepared half of a saga. Another
+// participant may acquire its locks only after the lost shards have reopened. That participant cannot know whether the
+// client got a reply, so it commits. The saga then has two linearization points: the lost half ran on the data from
+// before the loss and vanished with it, and the other half runs now. The replay reproduces exactly that. It allows this
+// for no other saga, because a surviving coordinator must notice that a participant was lost.
 
-// halves has the shards on which a saga has run at its coordinator's own process, each with the moment of its loss since then, or nil.
+// localShardLosses has a key for each shard on which a saga ran within its coordinator's process. The value is the
+// later loss of that shard, or nil.
 type localShardLosses map[int]*historyEntry
 
-// stored is a key that the reference has taken out.
+// savedKey is a key that was removed from the reference node and can be restored.
 type savedKey struct {
 	db     int
 	name   string
@@ -24,7 +26,7 @@ type savedKey struct {
 	expiry int64
 }
 
-// lose notes the loss of a shard in the sagas that have run on it, and have not committed.
+// markShardLoss records the loss of a shard in the uncommitted sagas that have run on it.
 func markShardLoss(history []*historyEntry, loss *historyEntry) {
 	for _, m := range history {
 		if since, ran := m.localShards[loss.shard]; ran && since == nil && !m.definite && m.op.at.dead {
@@ -33,22 +35,23 @@ func markShardLoss(history []*historyEntry, loss *historyEntry) {
 	}
 }
 
-// goBack gives shards their data back that were lost with a saga's half before its moment. The function that it returns undoes that.
+// restoreLostShards temporarily restores the shards that were lost with half of the saga m before its linearization
+// point. It returns a function that undoes this.
 func (r *reference) restoreLostShards(m *historyEntry) (undo func()) {
 	present := map[int][]savedKey{}
-	for i, loss := range m.localShards { // the order has no effect
+	for i, loss := range m.localShards { // Iteration order does not matter.
 		if keys, before := r.lost[loss]; before {
 			present[i] = r.swapShard(i, keys)
 		}
 	}
 	return func() {
-		for i, keys := range present { // likewise
+		for i, keys := range present { // Iteration order does not matter.
 			r.swapShard(i, keys)
 		}
 	}
 }
 
-// exchange replaces the keys of a shard, and returns those that it had.
+// swapShard replaces the keys of a shard and returns the previous ones.
 func (r *reference) swapShard(index int, keys []savedKey) (had []savedKey) {
 	var k keyspace.Key
 	ks := r.handle.Engine.KS
@@ -69,8 +72,9 @@ func (r *reference) swapShard(index int, keys []savedKey) (had []savedKey) {
 	return had
 }
 
-// postpone is for a saga that commits as a participant was lost which never got its order, and counts as a yes. The others have kept their locks
-// until then, so its moment is just before that loss.
+// postponeUntilLoss handles a saga that commits because a participant that never received its request was lost, which
+// counts as a yes vote. The other participants held their locks until then, so the saga's linearization point moves to
+// just before that loss.
 func (w *World) postponeUntilLoss(o *op) {
 	if !o.unknown || w.o.Disks || w.o.Replicated {
 		return

@@ -5,21 +5,21 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// move is a shard on its way, at its source. The data goes in one piece once the shard
-// is sealed; the catalog then says whose it is.
+// move is the state of a shard move on its source. The data is sent in one piece once the shard is sealed, and the
+// catalog then decides who the primary is.
 type move struct {
 	id             uint64
 	shard          int
 	to             topology.MemberNumber
 	since          int64
-	sent           bool // the data is at the target
-	commitProposed bool // the catalog was asked to commit: only it knows how the move ends
+	sent           bool // The data has been sent to the target.
+	commitProposed bool // The catalog was asked to commit, so only it knows the outcome.
 	aborted        bool
 }
 
 const (
 	moveTick = 20
-	// sealPatience is how long a shard is held back for sagas that do not end.
+	// sealTimeout is how many milliseconds a move may keep its shard sealed while it waits for sagas to finish.
 	sealTimeout = 2000
 )
 
@@ -32,7 +32,7 @@ func (p *process) moving() bool {
 	return false
 }
 
-// followMove begins or ends the move of a shard as the directory says.
+// updateMove starts or ends the move of shard i according to its assignment.
 func (p *process) updateMove(i int, assigned *topology.Assignment) {
 	if m := p.moves[i]; m != nil && (assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
@@ -78,7 +78,7 @@ func (m *move) tick(p *process) {
 	}
 }
 
-// send brings the data to the target, or tries to.
+// send tries to send the shard's data to the target.
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
 	s := p.connTo(m.to)
@@ -90,7 +90,7 @@ func (m *move) send(p *process) {
 	for {
 		chunk, done := e.ExportChunk(m.id, 1<<10)
 		if chunk == nil && !done {
-			p.w.fail("shard %d is sealed, and not exported", m.shard)
+			p.w.fail("shard %d is sealed but cannot be exported", m.shard)
 			return
 		}
 		if chunk != nil {
@@ -111,7 +111,7 @@ func (m *move) send(p *process) {
 	p.gate(p.last(), func() { p.w.net.sendOnce(p.number, m.to, arrived) })
 }
 
-// receive takes the data at the target.
+// receive imports the data on the target and reports whether the import is complete.
 func (p *process) receive(m *move, chunks [][]byte) bool {
 	s := p.shard(m.shard)
 	if !s.engine.Closed() || p.w.o.RealCatalog && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
@@ -120,7 +120,7 @@ func (p *process) receive(m *move, chunks [][]byte) bool {
 	s.engine.BeginImport(m.id, shard.Makers())
 	for _, chunk := range chunks {
 		if err := s.engine.ImportChunk(chunk); err != nil {
-			p.w.fail("shard %d is not imported: %v", m.shard, err)
+			p.w.fail("cannot import shard %d: %v", m.shard, err)
 			return false
 		}
 	}
@@ -128,7 +128,7 @@ func (p *process) receive(m *move, chunks [][]byte) bool {
 	return s.engine.ImportComplete()
 }
 
-// ask has the catalog commit, again and again until the directory shows the outcome.
+// proposeCommit asks the catalog to commit the move. It is called repeatedly until the topology shows the outcome.
 func (m *move) proposeCommit(p *process) {
 	if p.moves[m.shard] != m || m.aborted {
 		return

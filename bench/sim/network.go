@@ -7,19 +7,18 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// network is the links between nodes. Number 0 is the arbiter, which stands for the
-// catalog.
+// network simulates the links between nodes. Address 0 is the control plane.
 type network struct {
 	w    *World
-	cuts [][]int // by sender and receiver: how many cuts are in the way
+	cuts [][]int // the number of active cuts, by sender and receiver
 }
 
 func (n *network) isCut(from, to topology.MemberNumber) bool {
 	return n.cuts != nil && n.cuts[from][to] > 0
 }
 
-// send brings a message to a process, perhaps. What is under way when a link is cut
-// is lost, or comes late, as TCP would have it.
+// send delivers a message, which may be dropped, duplicated or delayed. A message that is in flight when its link is
+// cut is either lost or delivered late, as with TCP.
 func (n *network) send(from, to topology.MemberNumber, deliver func()) {
 	w := n.w
 	w.Stats.Messages++
@@ -53,12 +52,12 @@ func (n *network) arrive(from, to topology.MemberNumber, deliver func()) {
 	switch {
 	case !n.isCut(from, to):
 		deliver()
-	case n.w.rng.IntN(2) == 0: // it is sent again by the transport
+	case n.w.rng.IntN(2) == 0: // The transport retransmits it.
 		n.w.after(n.w.between(20, 200), func() { n.arrive(from, to, deliver) })
 	}
 }
 
-// sever cuts directed links for a while.
+// sever cuts the given directed links for ms milliseconds.
 func (n *network) sever(links [][2]topology.MemberNumber, ms int64) {
 	if n.cuts == nil {
 		n.cuts = make([][]int, len(n.w.nodes))
@@ -81,7 +80,8 @@ func (n *network) sever(links [][2]topology.MemberNumber, ms int64) {
 	})
 }
 
-// notice has a node find out that its stream to another is broken, if it still is.
+// detectBreak makes a node notice, after a delay, that its connection to another node is broken, if the link is still
+// cut by then.
 func (n *network) detectBreak(at, about topology.MemberNumber) {
 	if at == 0 || about == 0 {
 		return
@@ -95,7 +95,7 @@ func (n *network) detectBreak(at, about topology.MemberNumber) {
 
 func (n *network) heal() { n.cuts = nil }
 
-// strike lets something happen to the nodes.
+// injectFaults injects a random selection of faults. It runs once per faultTick.
 func (w *World) injectFaults() {
 	f := &w.o.Faults
 	for _, n := range w.nodes[1:] {
@@ -144,7 +144,7 @@ func (w *World) injectFaults() {
 
 func (w *World) randomNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }
 
-// cutSome cuts links. Those to and from the arbiter may take a node down.
+// cutRandomLinks cuts some links. Cutting a link to or from the control plane may get a node declared down.
 func (w *World) cutRandomLinks() {
 	links := w.randomLinks()
 	one := len(links) == 1
@@ -160,8 +160,8 @@ func (w *World) cutRandomLinks() {
 	w.net.sever(links, w.between(50, maxCut))
 }
 
-// losing tells that a node has lost its data a short while ago. It may have been the only one that would not commit
-// a saga, which nobody who is cut off from the coordinator can know.
+// recentDataLoss reports whether a node without a disk has recently lost its data. That node may have been the only one
+// to reject a saga, which a participant that is partitioned from the coordinator cannot know.
 func (n *network) recentDataLoss() bool {
 	w := n.w
 	return slices.ContainsFunc(w.nodes[1:], func(n *node) bool {
@@ -169,12 +169,12 @@ func (n *network) recentDataLoss() bool {
 	})
 }
 
-// severed tells that a link is cut.
+// anyCut reports whether any link is cut.
 func (n *network) anyCut() bool {
 	return slices.ContainsFunc(n.cuts, func(from []int) bool { return slices.Max(from) > 0 })
 }
 
-// oneWay tells that links are cut in one direction only.
+// oneWay reports whether none of the links is cut in both directions.
 func (n *network) oneWay(links [][2]topology.MemberNumber) bool {
 	for _, l := range links {
 		for _, o := range links {
@@ -186,8 +186,8 @@ func (n *network) oneWay(links [][2]topology.MemberNumber) bool {
 	return true
 }
 
-// watch notes whether the node is in trouble, of which it, and what others know of it,
-// recovers only after a while.
+// updateHealth records whether the node is unhealthy. It counts as unhealthy for a while afterward too, until it and
+// the other nodes' view of it have recovered.
 func (n *node) updateHealth() {
 	w := n.w
 	if n.p == nil || !n.p.serving() || w.net.isCut(n.number, 0) || w.net.isCut(0, n.number) ||
@@ -196,13 +196,13 @@ func (n *node) updateHealth() {
 	}
 }
 
-// mayFail tells that no other node is in trouble: faults hit one node at a time, as data is
-// not replicated. With disks they hit any.
+// mayFail reports whether a fault may hit this node now. With disks, faults may hit any node. Otherwise they hit one
+// node at a time, because more could lose data.
 func (n *node) mayFail() bool {
 	if n.disk != nil && !n.w.o.Replicated {
 		return true
 	}
-	if n.w.o.RealCatalog { // the next may fail as soon as the last one's shards have copies again
+	if n.w.o.RealCatalog { // The next node may fail as soon as all shards are fully replicated again.
 		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool {
 			return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseDuration/2)
 		})
@@ -216,8 +216,8 @@ func (n *node) mayFail() bool {
 	return true
 }
 
-// someLinks returns links to cut: one direction of one, all of a node in one
-// direction or in both, and perhaps its way to the arbiter too.
+// randomLinks returns links to cut: either one direction of one link, or all links of one node in one or both
+// directions, possibly including its link to the control plane.
 func (w *World) randomLinks() (links [][2]topology.MemberNumber) {
 	a := w.randomNode().number
 	if w.rng.IntN(3) == 0 {
@@ -236,7 +236,7 @@ func (w *World) randomLinks() (links [][2]topology.MemberNumber) {
 	return links
 }
 
-// once brings a message that has no answer and must not come twice.
+// sendOnce delivers a message at most once. It is for messages that have no response and must not be duplicated.
 func (n *network) sendOnce(from, to topology.MemberNumber, deliver func()) {
 	if n.w.chance(n.w.o.Faults.Drop) {
 		return

@@ -8,27 +8,27 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// node is a machine: it outlives its processes, one after the other.
+// node is a machine, which runs a succession of processes.
 type node struct {
 	w              *World
 	number         topology.MemberNumber
-	started        int64 // its last process
+	started        int64 // when its latest process started
 	incarnations   uint64
 	pausedUntil    int64
-	unhealthyUntil int64                       // it is in trouble, or was a short while ago
-	boot           uint64                      // counts the starts of the machine
-	truncatedAt    uint64                      // where it has cut off its log since then, 0: nowhere
-	sagas          []*coordinator.Coordinators // of all its processes
-	p              *process                    // nil while none runs
-	disk           *vfs.Memory                 // what its processes have written, nil: it has none
-	digests        digestHistory               // what that must have
+	unhealthyUntil int64                       // The node counts as unhealthy until this time.
+	boot           uint64                      // counts the machine's boots
+	truncatedAt    uint64                      // where its log was truncated since the last boot, or 0
+	sagas          []*coordinator.Coordinators // one for each of its processes
+	p              *process                    // nil while no process is running
+	disk           *vfs.Memory                 // what its processes have written, or nil if it has no disk
+	digests        digestHistory               // the expected contents of disk
 	replicaFaults
 	clocks
 	duplicateState
 }
 
-// process is what runs on a node: a gateway for clients, coordinators, and shards,
-// most of which are elsewhere and closed.
+// process is one incarnation of a node. It has a gateway for clients, coordinators, and shards, most of which are
+// closed because another node is their primary.
 type process struct {
 	w           *World
 	node        *node
@@ -36,35 +36,36 @@ type process struct {
 	incarnation uint64
 	dead        bool
 
-	thawed     int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
-	heartbeats uint64        // heartbeats sent
-	lease      catalog.Lease // by its node's monotonic clock
+	// When it woke from a freeze, after which its lease may outlast a failover; 0 if never frozen.
+	thawed     int64
+	heartbeats uint64        // the number of heartbeats sent
+	lease      catalog.Lease // measured by the node's monotonic clock
 
 	env   *saga.Env
 	sagas *coordinator.Coordinators
 
 	batcher       *coordinator.Batcher
-	submitted     map[*saga.Call]*op // whose sagas are to begin
-	tickets       map[uint64]*op     // that the loop drives
+	submitted     map[*saga.Call]*op // calls whose sagas have not started yet
+	tickets       map[uint64]*op     // calls that the loop drives
 	lastTicket    uint64
-	inCoordinator bool // a coordinator is at its turn
+	inCoordinator bool // A coordinator is running, so crash points are enabled.
 	conns         gatedConns
 
 	storage
-	shards []*shardNode // nil: it was never here
-	peers  []*peerConn  // by number, nil: none just now
-	moves  []*move      // by shard, of which it is the source
+	shards []*shardNode // nil for shards that it has never used
+	peers  []*peerConn  // by member number; nil while disconnected
+	moves  []*move      // outgoing moves, by shard
 	reachability
 }
 
-// start starts a process.
+// start starts a new process on the node.
 func (n *node) start() {
 	n.incarnations++
 	w := n.w
 	if n.incarnations > 1 {
 		w.Stats.Restarts++
 		if w.o.Faults.SetBack {
-			n.skew -= w.now - n.started // its clock shows what it did at the last start
+			n.skew -= w.now - n.started // Set the clock back to what it showed at the previous start.
 		}
 	}
 	if w.o.Replicated {
@@ -92,7 +93,7 @@ func (n *node) start() {
 	}
 	p.batcher = p.sagas.NewBatcher()
 	n.p = p
-	w.trace("node %d starts process %d", n.number, p.incarnation)
+	w.trace("node %d starts incarnation %d", n.number, p.incarnation)
 	w.after(w.delay(), func() { p.every(catalog.HeartbeatInterval, p.heartbeat) })
 	p.every(coordinatorTick, func() {
 		if p.sagas.Tick(p.clock()); !p.serving() {
@@ -105,7 +106,7 @@ func (n *node) start() {
 				s.tick()
 			}
 		}
-		p.scheduleWrite() // also a node without shards has records: of the promises that it has taken over
+		p.scheduleWrite() // Even a node without shards logs the prepare records that it has adopted.
 	})
 	p.every(moveTick, p.tickMoves)
 	if w.o.RealCatalog && w.o.Replicated {
@@ -113,7 +114,7 @@ func (n *node) start() {
 	}
 }
 
-// crash ends the process with all that is in its memory.
+// crash kills the process, losing everything in its memory. The node restarts after ms milliseconds.
 func (n *node) crash(ms int64) {
 	p := n.p
 	if p == nil {
@@ -126,7 +127,8 @@ func (n *node) crash(ms int64) {
 	switch o := &n.w.o; {
 	case p.logEnd != nil:
 		p.discardHistoryAfter(*p.logEnd)
-	case !(o.RealCatalog && o.Replicated) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
+	case !(o.RealCatalog && o.Replicated) && n.w.ledger == nil:
+		// Otherwise its successor or the ledger determines how much is lost.
 		p.discardHistoryAfter(end)
 	}
 	p.close()
@@ -144,7 +146,7 @@ func (n *node) crash(ms int64) {
 	for _, c := range n.w.clients {
 		c.disconnected(p)
 	}
-	if n.w.faultsStopped { // it was the last that goes wrong
+	if n.w.faultsStopped { // This was the last fault.
 		ms, n.w.convergedAt = min(ms, maxDowntime), 0
 	}
 	n.w.after(ms, func() {
@@ -154,7 +156,7 @@ func (n *node) crash(ms int64) {
 	})
 }
 
-// crashOf is the crash of the node, if this process is what it runs.
+// crashOf crashes the node if p is its current process.
 func (n *node) crashOf(p *process) {
 	if n.p == p {
 		n.crash(n.w.o.DownFor)
@@ -173,12 +175,12 @@ func (p *process) close() {
 	}
 }
 
-// pause stops the process as SIGSTOP does: what comes waits.
+// pause suspends the process for ms milliseconds, like SIGSTOP. Its input queues up.
 func (n *node) pause(ms int64) {
 	n.w.trace("node %d pauses for %d ms", n.number, ms)
 	n.pausedUntil = max(n.pausedUntil, n.w.now+ms)
 	for _, o := range n.w.nodes[1:] {
-		if peer := o.p; peer != nil && o != n && ms > 1000 { // they suspect it
+		if peer := o.p; peer != nil && o != n && ms > 1000 { // The other nodes come to suspect it.
 			n.w.after(n.w.between(700, 1500), func() {
 				if n.w.now < n.pausedUntil {
 					peer.dropStream(n.number, true)
@@ -188,7 +190,7 @@ func (n *node) pause(ms int64) {
 	}
 }
 
-// run runs f in the process, after its pause; not if the process is gone by then.
+// run runs f in the process, after any pause has ended. It does nothing if the process has exited by then.
 func (p *process) run(f func()) {
 	switch {
 	case p.dead:
@@ -201,7 +203,7 @@ func (p *process) run(f func()) {
 
 func (p *process) after(ms int64, f func()) { p.w.after(ms, func() { p.run(f) }) }
 
-// every runs f again and again. What a pause has delayed is not made up for.
+// every runs f periodically. Ticks that are missed during a pause are skipped.
 func (p *process) every(ms int64, f func()) {
 	p.after(ms, func() {
 		f()
@@ -209,13 +211,12 @@ func (p *process) every(ms int64, f func()) {
 	})
 }
 
-// serving tells whether the lease is valid: the process runs nothing on its shards
-// without it.
+// serving reports whether the process holds a valid lease. Without one it runs nothing on its shards.
 func (p *process) serving() bool {
 	return !p.dead && p.joined() && p.lease.Valid(p.node.monotonic()) && p.w.now >= p.node.pausedUntil
 }
 
-// fence ends what is waited for, as gateway.beat does once the lease has run out.
+// fence fails the sagas and blocked calls of the process, as a production node does when its lease expires.
 func (p *process) fence() {
 	p.sagas.Fence()
 	for _, s := range p.shards {
@@ -225,7 +226,7 @@ func (p *process) fence() {
 	}
 }
 
-// renew changes the lease, as session.Server.Serve is told of it.
+// renew applies a change to the lease and, as in production, retries blocked calls if the lease was regained.
 func (p *process) renew(change func(*catalog.Lease)) {
 	lapsed := !p.lease.Valid(p.node.monotonic())
 	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
@@ -238,13 +239,13 @@ func (p *process) renew(change func(*catalog.Lease)) {
 	}
 }
 
-// down tells whether a node is known not to answer.
+// down reports whether node n is down or suspected to be.
 func (p *process) down(n topology.MemberNumber) bool {
 	m := p.env.Topology.Load().Member(n)
 	return m == nil || m.State == topology.Down || p.suspected[n]
 }
 
-// joined tells whether the cluster knows this process.
+// joined reports whether this process is a member in its own topology.
 func (p *process) joined() bool {
 	m := p.env.Topology.Load().LocalMember()
 	return m != nil && m.Incarnation == p.incarnation
@@ -257,14 +258,14 @@ func (p *process) heartbeat() {
 	}
 }
 
-// beat notes that a heartbeat is about to be sent, and returns its number.
+// nextHeartbeat records that a heartbeat is about to be sent and returns its sequence number.
 func (p *process) nextHeartbeat() uint64 {
 	p.heartbeats++
 	p.lease.Sent(p.heartbeats, p.node.monotonic())
 	return p.heartbeats
 }
 
-// follow takes a newer directory, as coordinator.Node does.
+// applyTopology applies a newer topology, as coordinator.Node does.
 func (p *process) applyTopology(d *topology.Topology) {
 	if p.promotion.resume != nil {
 		p.promotion.deferred = append(p.promotion.deferred, d)
@@ -280,7 +281,7 @@ func (p *process) applyTopology(d *topology.Topology) {
 			p.stepDown()
 		}
 		applied()
-		return // it tells of the process before this one
+		return // The topology describes another incarnation of this member.
 	}
 	p.promoteAll(before, d, func() {
 		p.applyAssignments(before, d)
@@ -288,7 +289,7 @@ func (p *process) applyTopology(d *topology.Topology) {
 	})
 }
 
-// arrange opens and closes shards and streams as a new directory says.
+// applyAssignments opens and closes shards and peer connections to match a new topology.
 func (p *process) applyAssignments(before, d *topology.Topology) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
@@ -309,7 +310,7 @@ func (p *process) applyAssignments(before, d *topology.Topology) {
 	}
 }
 
-// shard returns the shard's actor, which is closed at first.
+// shard returns the actor of shard i. On first use it creates the shard in the closed state.
 func (p *process) shard(i int) *shardNode {
 	if p.shards[i] == nil {
 		p.shards[i] = newShardNode(p, i)
@@ -317,17 +318,17 @@ func (p *process) shard(i int) *shardNode {
 	return p.shards[i]
 }
 
-// stream is a connection to a process of another node, over which everything of the
-// data path goes. It breaks, and is dialled again.
+// peerConn is a connection to a process of another node, which carries all data-path traffic. It is redialed when it
+// breaks.
 type peerConn struct {
 	to        *process
-	inFlight  map[*forwarded]bool // requests that have no answer yet
+	inFlight  map[*forwarded]bool // forwarded commands that await a reply
 	order     []*forwarded
-	remoteEnd *gatedConn // its other end
-	gated     int        // bytes of orders and answers that wait for the log at this end
+	remoteEnd *gatedConn
+	gated     int // bytes of requests and responses that wait for the log at this end
 }
 
-// stream returns what leads to a node just now, nil if there is nothing.
+// connTo returns the connection to a node, or nil if there is none.
 func (p *process) connTo(to topology.MemberNumber) *peerConn {
 	if s := p.peers[to]; s != nil && !s.to.dead {
 		return s
@@ -335,7 +336,7 @@ func (p *process) connTo(to topology.MemberNumber) *peerConn {
 	return nil
 }
 
-// broken ends the stream to a node. What was asked of it has an unknown outcome.
+// dropPeer closes the connection to a node and redials. The commands in flight on it have an unknown outcome.
 func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
 	s := p.peers[to]
 	if p.dead {
@@ -346,7 +347,7 @@ func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
 		return
 	}
 	p.peers[to], p.lostSince[to] = nil, p.w.now
-	p.w.trace("node %d: the stream to %d is broken", p.number, to)
+	p.w.trace("node %d: connection to node %d is broken", p.number, to)
 	for _, f := range s.order {
 		if s.inFlight[f] {
 			f.connectionLost()
@@ -355,8 +356,7 @@ func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
 	p.dial(to)
 }
 
-// updateStreams drops the streams to nodes that are down or have another process,
-// and dials the others.
+// updatePeers drops the connections to nodes that are down or have restarted, and dials the others.
 func (p *process) updatePeers(d *topology.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -375,14 +375,13 @@ func (p *process) updatePeers(d *topology.Topology) {
 	}
 }
 
-// connect opens a stream at once.
+// connect opens a connection immediately.
 func (p *process) connect(to *process) {
 	p.suspected[to.number] = false
 	p.peers[to.number] = &peerConn{to: to, inFlight: map[*forwarded]bool{}, remoteEnd: newGatedConn(to, true)}
 }
 
-// dial tries to open a stream, again and again while the directory says that the node
-// is there.
+// dial keeps trying to connect to a node for as long as the topology says that it is up.
 func (p *process) dial(to topology.MemberNumber) {
 	p.after(p.w.between(5, 300), func() {
 		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p

@@ -2,13 +2,13 @@ package sim
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// reach is what a process knows of the ways to other nodes, by their numbers.
+// reachability is what a process knows about its connections to other nodes, indexed by member number.
 type reachability struct {
-	suspected []bool  // the node is taken not to answer
-	lostSince []int64 // since when there is no stream, if there is none; 0: the node is down
+	suspected []bool  // The node is suspected to be down.
+	lostSince []int64 // when the connection was lost, or 0 if the node is down
 }
 
-// Unreached implements coordinator.Peers.
+// UnreachableMillis implements coordinator.Peers.
 func (l peerLinks) UnreachableMillis(to topology.MemberNumber) int64 {
 	if l.p.peers[to] != nil || l.p.lostSince[to] == 0 {
 		return 0
@@ -16,7 +16,8 @@ func (l peerLinks) UnreachableMillis(to topology.MemberNumber) int64 {
 	return l.p.w.now - l.p.lostSince[to]
 }
 
-// cutFor returns for how long the link is cut that CutAt names. Once all is calm nothing would end one that lasts.
+// cutDuration returns the duration of the cut that CutAt triggers. After faults have stopped it is always short,
+// because nothing would heal a lasting cut.
 func (w *World) cutDuration() int64 {
 	if w.o.LastingCut && !w.faultsStopped {
 		return lastingCutTime

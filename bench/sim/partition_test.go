@@ -1,23 +1,25 @@
 package sim
 
-// pairPatience is how long a client may wait while two nodes do not reach each other: until the stream has ended, until its
-// loss counts as a cut, and then a command on one key looks for its shard.
+// partitionReplyTimeout is how long a client may wait while two nodes are partitioned from each other. It covers the
+// time until the connection breaks, the time until that counts as a partition, and the routing timeout of a single-key
+// command.
 const partitionReplyTimeout = 13_000
 
-// pairKinds are worlds in which the way between two nodes only is cut, and stays so.
+// partitionKinds are worlds with a lasting partition between just two nodes.
 var partitionKinds = []worldKind{
-	{"pair", 6, "Cuts Asks Unknown Failed Handed Groups Workspaces", partitioned(Faults{}, partitionReplyTimeout)},
-	{"all pair", 6, "Cuts Asks Unknown Failed Crashes Takeovers Revived Moved Pauses Panics", partitioned(allFaults, defaultReplyTimeout)},
+	{"pair", 6, "Cuts VoteRequests Unknown Failed Handoffs Batches Workspaces", partitioned(Faults{}, partitionReplyTimeout)},
+	{"all pair", 6, "Cuts VoteRequests Unknown Failed Crashes Failovers Recovered Moved Pauses Panics", partitioned(allFaults, defaultReplyTimeout)},
 }
 
-// pair makes worlds with a lasting cut, whose nodes have their data in memory only, on disks, or with copies.
+// partitioned generates worlds with a lasting partition, whose nodes keep their data in memory only, on disk, or on
+// replicas.
 func partitioned(f Faults, replyTimeout int64) func(seed uint64) Options {
 	return func(seed uint64) Options {
 		o := cluster(f)(seed)
 		o.Nodes, o.ReplyTimeout = 3+int(seed/3%2), replyTimeout
 		o.CutAt, o.LastingCut = 1+int(seed*37%300), true
 		o.Disks, o.Replicated = seed%3 == 1, seed%3 == 2
-		if !o.Disks && !o.Replicated { // see network.losing
+		if !o.Disks && !o.Replicated { // See network.recentDataLoss.
 			o.Faults.Crash = 0
 		}
 		return o

@@ -11,16 +11,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// In worlds with blackouts nothing is synced but for marks. Each process has a marks.Node, and the catalog's leader takes them
-// through the steps of marks.Lead. A blackout leaves of each disk what was synced and some of the rest, torn anywhere. Nodes come back in any
-// order, and go back to the last mark.
+// In worlds with blackouts, disks are synced only for recovery points. Each process has a recovery.Node, and the
+// catalog's leader takes these through the same steps as recovery.RunLeader. A blackout preserves the synced data of
+// each disk and an arbitrarily torn part of the rest. Nodes restart in any order and return to the last recovery point.
 
 const (
 	recoveryPointInterval = 500
 	recoveryPointHold     = 100 * time.Millisecond
 )
 
-// marked is a process as its marks.Node knows it.
+// recoveryDisk is the recovery.Disk of a simulated process.
 type recoveryDisk struct{ p *process }
 
 func (p *process) newRecoveryNode() *recovery.Node {
@@ -32,22 +32,22 @@ func (p *process) newRecoveryNode() *recovery.Node {
 	}}
 }
 
-// Marked implements marks.Disk.
+// RecoveryPointsEnabled implements recovery.Disk.
 func (recoveryDisk) RecoveryPointsEnabled() bool { return true }
 
-// Ready implements marks.Disk.
+// Ready implements recovery.Disk.
 func (m recoveryDisk) Ready(process topology.IncarnationID, layout uint64) bool {
 	d := m.p.env.Topology.Load()
 	return m.p.joined() && d.LocalMember().IncarnationID == process && d.LayoutVersion() == layout
 }
 
-// Keep implements marks.Disk.
+// SyncTo implements recovery.Disk.
 func (m recoveryDisk) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
 	m.p.log.Flush()
 	return false, m.p.store.Sync()
 }
 
-// marking is an attempt to make a mark.
+// recoveryRound is one attempt to create a recovery point.
 type recoveryRound struct {
 	c       *realCatalog
 	by      *process
@@ -56,7 +56,7 @@ type recoveryRound struct {
 	began   int64
 }
 
-// mark begins an attempt, if there is a leader.
+// startRecoveryPoint starts an attempt if there is a leader.
 func (c *realCatalog) startRecoveryPoint() {
 	w, d := c.w, &c.w.control.topo
 	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
@@ -67,7 +67,7 @@ func (c *realCatalog) startRecoveryPoint() {
 	}
 }
 
-// ask asks all nodes for a step. The attempt goes on if all answer, and none with an error.
+// broadcast sends a step to all nodes. The attempt continues only if all of them respond without an error.
 func (m *recoveryRound) broadcast(step int) {
 	w, positions, left := m.c.w, make([]catalog.LogPosition, len(m.nodes)), len(m.nodes)
 	for i, member := range m.nodes {
@@ -90,10 +90,11 @@ func (m *recoveryRound) broadcast(step int) {
 	}
 }
 
-// remote runs f in another process, once or never.
+// runRemotely runs f in another process, at most once.
 func runRemotely(from, to *process, f func()) {
 	w := from.w
-	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2) // so that much happens between the steps of two nodes
+	// Leave time for other events between the steps of two nodes.
+	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2)
 	if w.chance(w.o.Faults.Slow) {
 		ms = w.rng.Int64N(maxSlowDelay)
 	}
@@ -113,7 +114,8 @@ func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	}
 }
 
-// blackout takes the power of all machines, if there is a mark of all processes: else a transaction may be torn, as ARCHITECTURE.md says.
+// blackout cuts the power of all machines. It does nothing unless the last recovery point covers every process, because
+// a transaction may be torn otherwise, which is a documented limitation.
 func (w *World) blackout() {
 	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()
@@ -122,7 +124,7 @@ func (w *World) blackout() {
 			return
 		}
 	}
-	w.trace("all nodes lose their power, after mark %+v", last)
+	w.trace("all nodes lose power; last recovery point: %+v", last)
 	w.Stats.Blackouts++
 	w.ledger.blackout(last)
 	c.blackouts++
@@ -134,10 +136,11 @@ func (w *World) blackout() {
 	}
 }
 
-// rewind cuts the log of a process that has not joined off at a position. The node's next process reads what is left.
+// truncateLog truncates the log of a process that has not joined yet, and restarts the node so that it recovers what
+// remains.
 func (p *process) truncateLog(position uint64) {
 	n, end := p.node, p.last()
-	p.w.trace("node %d goes back from %d to %d", n.number, end, position)
+	p.w.trace("node %d truncates its log from %d to %d", n.number, end, position)
 	n.crash(p.w.delay())
 	if n.truncatedAt = position; end <= position {
 		return

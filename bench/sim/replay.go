@@ -19,18 +19,18 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// reference is a node of one shard that runs one call after the other.
+// reference is a fault-free node with a single shard that runs calls serially.
 type reference struct {
 	w         *World
 	runner    *saga.Runner
 	handle    *shard.Handle
-	watches   map[*op][]saga.Watch         // as the reference numbers them
-	moved     map[int]bool                 // shards that have forgotten watches
-	expiredBy map[string]*process          // who has seen last that a key had ended
-	lost      map[*historyEntry][]savedKey // what shards had when they were emptied
+	watches   map[*op][]saga.Watch         // with the versions that the reference assigned
+	moved     map[int]bool                 // shards that have lost their watches
+	expiredBy map[string]*process          // the process that last expired each key
+	lost      map[*historyEntry][]savedKey // the contents of shards just before they were emptied
 }
 
-// replay runs the history on a reference and compares.
+// replay runs the history on a reference node and compares the replies and the final state.
 func (w *World) replay() {
 	r, stop := newReference(w)
 	defer stop()
@@ -63,7 +63,7 @@ func (w *World) replay() {
 		}
 	}
 	if got, want := w.o.Setup.dump(engines), w.o.Setup.dump([]*engine.Engine{r.handle.Engine}); got != want {
-		w.fail("the state is\n%s\none after the other it is\n%s", got, want)
+		w.fail("the final state is\n%s\nbut the serial replay gives\n%s", got, want)
 	}
 }
 
@@ -76,7 +76,7 @@ func newReference(w *World) (*reference, func()) {
 	if err != nil {
 		panic(err)
 	}
-	for !h.Mailbox.TryLock() { // the actor's own first message
+	for !h.Mailbox.TryLock() { // Wait for the actor to process its start message.
 	}
 	h.Mailbox.Unlock()
 	env := saga.NewEnv(s.table, topology.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
@@ -89,22 +89,22 @@ func newReference(w *World) (*reference, func()) {
 	}
 }
 
-// compare runs an op and holds its reply against what its client got. Where a shard
-// has forgotten watches EXEC may fail, and nothing else: those who began to watch
-// before and those who began after that are not told apart.
+// compare runs an op and compares the reply with the one that the client received. An EXEC is allowed to fail if a
+// shard of its watched keys has lost its watches, regardless of whether the WATCH came before or after that loss.
 func (r *reference) compare(o *op) {
-	if o.unknown && o.replied && !isUnknownReply(o.text) && !isNoEffectReply(o.text) { // it was stale, and has changed nothing
+	// The op was a stale read and changed nothing.
+	if o.unknown && o.replied && !isUnknownReply(o.text) && !isNoEffectReply(o.text) {
 		return
 	}
 	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.args[1:], r.lostWatches) {
 		if o.replied || !o.point.wrote {
 			return
 		}
-		o.watch = nil // its participants have committed it, so it has not failed
+		o.watch = nil // Its participants committed it, so the watches did not fail.
 	}
 	got, blocked := r.run(o)
 	if o.replied && !o.unknown && !o.noEffect && (blocked != o.blocked || got != o.text) {
-		r.w.fail("%v\n answered %q, blocked %v;\none after the other it is %q, blocked %v", o, o.text, o.blocked, got, blocked)
+		r.w.fail("%v\nreplied %q, blocked %v;\nthe serial replay gives %q, blocked %v", o, o.text, o.blocked, got, blocked)
 	}
 }
 
@@ -112,14 +112,14 @@ func (r *reference) lostWatches(key string) bool {
 	return r.moved[r.w.o.Setup.slots.Shard(slot.Of([]byte(key)))]
 }
 
-// forget empties a shard, or only makes its watches void.
+// resetShard invalidates a shard's watches, and empties the shard if it was lost.
 func (r *reference) resetShard(m *historyEntry) {
 	if r.moved[m.shard] = true; m.emptied {
 		r.lost[m] = r.swapShard(m.shard, nil)
 	}
 }
 
-// run runs an op and tells its reply, and whether its client has to wait.
+// run runs an op and returns its reply and whether it blocked.
 func (r *reference) run(o *op) (text string, blocked bool) {
 	info := r.w.info(o)
 	if info.Route == command.RouteSingle {
@@ -146,20 +146,21 @@ func (r *reference) run(o *op) (text string, blocked bool) {
 	text = string(call.Out.Buf)
 	if o.args[0] == saga.WatchName {
 		r.watches[o] = watchesOf(o.args, text)
-		return o.text, false // versions are a shard's own matter
+		return o.text, false // Versions are specific to each shard, so they are not compared.
 	}
 	return text, blocked
 }
 
-// do runs a command on one key.
+// do runs a single-key command and returns its reply.
 func (s *Setup) do(e *engine.Engine, db int, words []string) string {
 	args, out := toArgs(words), &reply.Writer{}
 	info, _ := s.table.Resolve(args)
-	e.Handle(&engine.Request{Cmd: info, DB: db, Slot: slot.Of(args[info.KeyPos]), Key: info.KeyPos, Args: args, Out: out}) // at the time that the shard has
+	// The command runs at the shard's current time.
+	e.Handle(&engine.Request{Cmd: info, DB: db, Slot: slot.Of(args[info.KeyPos]), Key: info.KeyPos, Args: args, Out: out})
 	return string(out.Buf)
 }
 
-// usedDatabases are those that calls use.
+// usedDatabases is the number of databases that calls use.
 const usedDatabases = 2
 
 func keysOf(e *engine.Engine, db int) (keys []string) {
@@ -168,7 +169,7 @@ func keysOf(e *engine.Engine, db int) (keys []string) {
 	return keys
 }
 
-// dump writes all keys and values, sorted.
+// dump returns a sorted listing of all keys and values.
 func (s *Setup) dump(engines []*engine.Engine) string {
 	var lines []string
 	for _, e := range engines {
@@ -195,7 +196,7 @@ func (s *Setup) value(e *engine.Engine, db int, key string) string {
 	default:
 		text := s.do(e, db, []string{"GET", key})
 		if r := e.KS.Peek(&k); r != 0 && e.KS.Arena.Expiry(r) != 0 {
-			text += " for a time"
+			text += " (with TTL)"
 		}
 		return text
 	}

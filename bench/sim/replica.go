@@ -11,47 +11,48 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// In whole worlds with copies a process gives its log to partners, by the rules of coordinator/replication: it fills one while it serves,
-// waits for it from before the catalog hears of it until the catalog has dropped it, and drops one that is silent. A link that
-// breaks does not go on: the partner is filled anew.
+// In whole worlds with copies a process gives its log to partners, by the rules of coordinator/replication: it fills
+// one while it serves, waits for it from before the catalog hears of it until the catalog has dropped it, and drops one
+// that is silent. A link that breaks does not go on: the partner is filled anew.
 
 const (
 	replicationTick = 20
-	// maxSilence is how long a partner may have something to acknowledge.
+	// maxSilence is how many milliseconds a replica may take to acknowledge.
 	maxSilence = 1500
-	// askAgain is after how long an entry is proposed again whose result has not come.
+	// reproposeAfter is how many milliseconds pass without a result before an entry is proposed again.
 	reproposeAfter = 400
-	// fillChunk is how many bytes of a shard are copied at a time: so few that much happens during a fill.
+	// syncChunk is the number of bytes that a full sync sends at a time. It is tiny, so that a lot happens during a
+	// sync.
 	syncChunk = 24
-	// compares is how often a slot is compared with its copy, in a partnerTick.
+	// compareRate is the probability per replicationTick that digests are compared with a replica.
 	compareRate = 0.1
-	// outgrows is how often a copy is given up while its partner is full, in a partnerTick.
+	// outOfMemoryRate is the probability per replicationTick that a replica is removed while its node is out of memory.
 	outOfMemoryRate = 0.01
 )
 
-// partner is another process that is to have a copy of this one's shards.
+// replicaSender is the primary's state for one replica.
 type replicaSender struct {
 	p  *process
 	at topology.Replica
 	*replicationLink
 	log *changelog.Reader
 
-	gatesOutput    bool           // output waits for it, as the catalog may count it
-	inSync         bool           // the catalog does
-	switchBackOnly bool           // it only gets back the shards that it has lent
-	removing       bool           // it is to be dropped
-	epochs         map[int]uint64 // epochs of the shards that it had when it last had all
-	until          int64          // an answer is awaited so long, 0: none is
-	sync           *fullSync      // nil: no shard is being copied
+	gatesOutput    bool           // Output waits for the replica, because the catalog may list it as in sync.
+	inSync         bool           // The catalog lists the replica as in sync.
+	switchBackOnly bool           // The replica is synced only so that it can take its own shards back.
+	removing       bool           // The replica is being removed.
+	epochs         map[int]uint64 // its shard epochs when it last held all shards
+	until          int64          // the deadline of the awaited response, or 0
+	sync           *fullSync      // nil unless a shard is being synced
 }
 
-// fill is a copy of a shard that is under way.
+// fullSync is the full sync of one shard that is in progress.
 type fullSync struct {
 	s    *shardNode
 	scan *engine.SnapshotScan
 }
 
-// tendPartners is the tick of a process's partners.
+// tickReplication adds, advances and removes the process's replicas.
 func (p *process) tickReplication() {
 	if !p.joined() {
 		return
@@ -70,9 +71,10 @@ func (p *process) tickReplication() {
 	for _, o := range slices.Clone(p.senders) {
 		m := d.Member(o.at.Member)
 		switch unwanted := !o.switchBackOnly && !slices.Contains(wanted, m.Number) && placement.CanDropReplica(d, m, ready); {
-		case m.IncarnationID != o.at.IncarnationID: // the catalog has dropped it with its process
+		case m.IncarnationID != o.at.IncarnationID: // The catalog removed the replica along with its incarnation.
 			o.close()
-		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
+		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing:
+			// Only one entry about a replica may be in flight.
 		case o.removing || o.unresponsive() || m.State == topology.Down || unwanted:
 			o.remove()
 		default:
@@ -103,7 +105,7 @@ func newReplicaSender(p *process, at topology.Replica, to *process) *replicaSend
 	return o
 }
 
-// tick does the next thing that the partner needs.
+// tick performs the next step for the replica.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Topology.Load()
 	underReplicated := slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
@@ -127,7 +129,8 @@ func (o *replicaSender) tick() {
 	}
 }
 
-// heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
+// onShardList handles the replica's list of shards. It starts a full sync of a missing shard, or tells the catalog that
+// none is missing.
 func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 	p, d := o.p, o.p.env.Topology.Load()
 	var all []topology.StoredShard
@@ -135,7 +138,7 @@ func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 		switch s := p.shard(i); {
 		case d.IsLocal(i) && !o.shouldReplicate(&d.Assignments[i]), o.switchBackOnly && !d.IsLocal(i):
 		case s.engine.Closed() && (d.IsLocal(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
-			return // it is about to come, and not wholly by the log
+			return // The shard is about to open, and the log does not carry all of it.
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
 			all = append(all, topology.StoredShard{Shard: i, Epoch: has[i]})
@@ -158,13 +161,14 @@ func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 		o.reportInSync(all)
 		return
 	}
-	p.log.Barrier(func(uint64) { o.gatesOutput = true }) // the answer to the next question shows that it has all that was ever safe
+	// The response to the next query proves that the replica holds everything that was ever committed.
+	p.log.Barrier(func(uint64) { o.gatesOutput = true })
 }
 
-// full tells whether the partner has no room.
+// full reports whether the replica's node is out of memory.
 func (o *replicaSender) full() bool { return !o.p.w.faultsStopped && o.p.w.now < o.to.node.fullUntil }
 
-// copyMore copies the next piece of a shard, as standby.Fill does.
+// syncNextChunk sends the next chunk of a shard, as standby.FullSync does.
 func (o *replicaSender) syncNextChunk() {
 	f, log := o.sync, o.p.log
 	var ops []byte
@@ -186,7 +190,7 @@ func (o *replicaSender) syncNextChunk() {
 	}
 }
 
-// tell tells the catalog that the partner has these shards, which are all.
+// reportInSync tells the catalog that the replica holds all of the given shards.
 func (o *replicaSender) reportInSync(all []topology.StoredShard) {
 	p, c := o.p, o.p.w.control.catalog
 	me := c.memberSeenBy(p, p.number)
@@ -196,7 +200,8 @@ func (o *replicaSender) reportInSync(all []topology.StoredShard) {
 		})
 		return
 	}
-	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacksPromotedShard(d, o.at) { // it is a holder until the others have them too
+	// It counts as a surviving replica until the other replicas hold the shards too.
+	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacksPromotedShard(d, o.at) {
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k topology.StoredShard) bool {
@@ -209,7 +214,7 @@ func (o *replicaSender) incarnation() catalog.IncarnationRef {
 	return catalog.IncarnationRef{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
 }
 
-// compare has the partner compare the slots of a shard's keys with this process's, as standby.Compare does.
+// compare sends the replica the digests of a random shard's non-empty slots, as standby.SendDigest does.
 func (o *replicaSender) compare() {
 	p := o.p
 	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
@@ -220,11 +225,13 @@ func (o *replicaSender) compare() {
 	}
 }
 
-// leave has the catalog drop the partner, if that may count it. Until then output waits for it.
+// remove removes the replica. If the catalog may list it as in sync, output keeps waiting for it until the catalog has
+// removed it.
 func (o *replicaSender) remove() {
 	p, c := o.p, o.p.w.control.catalog
 	if !o.removing {
-		if o.unacked > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
+		// Unlike production, this removes a replica because of the primary's own pause, so it counts as a link failure.
+		if o.unacked > 0 && p.node.pausedUntil > o.since {
 			p.w.Stats.BrokenLinks++
 		}
 		if o.backpressured() && o.unresponsive() {
@@ -245,7 +252,7 @@ func (o *replicaSender) remove() {
 	}
 }
 
-// end forgets the partner.
+// close stops replicating to the replica and releases the output that waited for it.
 func (o *replicaSender) close() {
 	p := o.p
 	if o.sync != nil {

@@ -10,42 +10,43 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// link is a connection from the owner of a log to a partner. What it brings comes in its order, or not at all.
+// replicationLink is a connection from a primary to a replica. It delivers messages in order or not at all.
 type replicationLink struct {
 	from, to          *process
 	outbound, inbound pipe
 	broken            bool
-	begin             uint64   // the position from which on it brings the log
-	replica           *replica // nil: nothing has come yet
-	unacked           int      // frames
-	pendingQueries    int      // that the partner has acknowledged, and not answered
-	since             int64    // of when they are without a sign of the partner
+	begin             uint64   // the log position at which the link starts
+	replica           *replica // nil until the first message arrives
+	unacked           int      // frames that the replica has not acknowledged
+	pendingQueries    int      // queries that the replica has acknowledged but not answered
+	since             int64    // start of the current wait for the replica
 	acknowledged      func(position uint64)
 }
 
-// pipe is one direction of a link.
+// pipe is one direction of a replicationLink.
 type pipe struct {
 	l        *replicationLink
 	from, to *process
 	queue    []func()
 }
 
-// replica is what a process has of another one's log.
+// replica is one process's replica of another process's log.
 type replica struct {
 	primary, at *process
 	standby     *standby.Standby
 	position    uint64
-	tail        []byte     // all records up to there that it has got
-	parts       []*replica // of processes that its owner has taken over, which have become a part of it
-	frozen      bool       // its owner was taken over
+	tail        []byte     // all records received, up to position
+	parts       []*replica // merged replicas of the processes that its primary succeeded
+	frozen      bool       // Its primary has been failed over.
 	ended       bool
 	applyQueue
 }
 
 const (
-	// breaks is how often a link breaks at a frame, as a part of how often messages are dropped.
+	// linkBreakRate is the probability that a link breaks at a frame, as a fraction of Faults.Drop.
 	linkBreakRate = 0.05
-	// lostAtCrash is how often the rest is lost of what a process has sent before it crashed, at each frame.
+	// crashLossRate is the probability, at each frame still in flight from a crashed process, that it and all later
+	// frames are lost.
 	crashLossRate = 0.3
 )
 
@@ -55,7 +56,7 @@ func newReplicationLink(from, to *process) *replicationLink {
 	return l
 }
 
-// put runs f at the other end, after all that was put before.
+// send runs f at the other end, after everything that was sent before it.
 func (p *pipe) send(f func()) {
 	if p.queue = append(p.queue, f); len(p.queue) > 1 {
 		return
@@ -89,18 +90,20 @@ func (p *pipe) deliver() {
 	}
 }
 
-// choked tells whether the partner does not read the link, as it has too much to carry out.
+// backpressured reports whether the replica has stopped reading the link because its apply queue is too long.
 func (l *replicationLink) backpressured() bool { return l.replica != nil && l.replica.paused }
 
-// silent tells whether the link is of no use any more.
+// unresponsive reports whether the link is broken or the replica has stopped acknowledging.
 func (l *replicationLink) unresponsive() bool {
-	if n := l.from.node; n.replaced { // the product does not count its own pause; here that would cost the copy as the node fails
+	// Production does not count the primary's own pause. Counting it here would drop the replica just as the node
+	// fails.
+	if n := l.from.node; n.replaced {
 		l.since = max(l.since, min(n.pausedUntil, n.w.now))
 	}
 	return l.broken || l.to.dead || l.unacked > 0 && l.from.w.now-l.since > maxSilence
 }
 
-// exchange has the partner do something with its copy, and runs at the owner what that returns.
+// roundTrip runs f on the replica, and then runs the function that f returns on the primary.
 func (l *replicationLink) roundTrip(f func(r *replica) func()) {
 	if l.unacked++; l.unacked == 1 {
 		l.since = l.from.w.now
@@ -118,13 +121,13 @@ func (l *replicationLink) roundTrip(f func(r *replica) func()) {
 	})
 }
 
-// open begins the partner's copy anew, if nothing has come yet, and tells whether the partner takes more.
+// open creates a fresh replica when the first message arrives. It reports whether the replica accepts messages.
 func (l *replicationLink) open() bool {
 	before := l.to.replicas[l.from]
 	if l.replica != nil || before != nil && before.frozen {
 		return l.replica == before && !before.frozen
 	}
-	if switchoverPending(l.to, l.from) { // the product's link would go on with the copy
+	if switchoverPending(l.to, l.from) { // In production, the link would resume with the existing replica.
 		return false
 	}
 	if before != nil {
@@ -135,7 +138,7 @@ func (l *replicationLink) open() bool {
 	return true
 }
 
-// send sends a frame of package standby.
+// send sends a frame in the format of package standby.
 func (l *replicationLink) send(frame []byte) {
 	l.roundTrip(func(r *replica) func() {
 		r.receive(frame)
@@ -145,24 +148,25 @@ func (l *replicationLink) send(frame []byte) {
 	})
 }
 
-// take notes how far a frame brings the log.
+// receive checks that a frame continues the log and advances the replica's position.
 func (r *replica) receive(frame []byte) {
 	if records, end := standby.ParseRecords(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
-			r.at.w.fail("node %d has the log of %d up to %d, and gets it from %d", r.at.number, r.primary.number, r.position, begin)
+			r.at.w.fail("node %d holds the log of node %d up to %d, but receives it from %d", r.at.number, r.primary.number, r.position, begin)
 		}
 		r.position, r.tail = end, append(r.tail, records...)
 	}
 }
 
-// apply carries out a frame.
+// apply applies a frame to the standby.
 func (r *replica) apply(frame []byte) {
 	if err := r.standby.Apply(frame); err != nil {
-		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.primary.number, err)
+		r.at.w.fail("node %d, replica of node %d: %v", r.at.number, r.primary.number, err)
 	}
 }
 
-// question is exchange for what the partner does once it has carried out all frames before, and those of the copy that needs returns, if that is not nil.
+// query is like roundTrip, but f runs only after the replica has applied all earlier frames. If needs is not nil, f
+// also waits for the replica that needs returns.
 func (l *replicationLink) query(needs func() *replica, f func(r *replica) func()) {
 	l.roundTrip(func(r *replica) func() {
 		var answer func()
@@ -183,7 +187,7 @@ func (l *replicationLink) query(needs func() *replica, f func(r *replica) func()
 	})
 }
 
-// ask asks which shards the partner has, with their epochs, and which are arriving there.
+// queryShards asks the replica which shards it holds, at which epochs, and which shards are still arriving.
 func (l *replicationLink) queryShards(then func(has map[int]uint64, arriving []int)) {
 	l.query(nil, func(r *replica) func() {
 		has, arriving := r.standby.Epochs(), r.standby.Arriving()
@@ -191,40 +195,41 @@ func (l *replicationLink) queryShards(then func(has map[int]uint64, arriving []i
 	})
 }
 
-// end ends the copy that a process has, and returns what it has come to.
+// end finishes the replica and returns its final state.
 func (r *replica) end() *replay.State {
 	r.drain()
 	r.frozen, r.ended = true, true
 	all, err := r.standby.Finish()
 	if err != nil || r.standby.Diverged.Load() {
-		r.at.w.fail("a copy at node %d is not what its owner has: %v", r.at.number, err)
+		r.at.w.fail("a replica on node %d has diverged from its primary: %v", r.at.number, err)
 		return &replay.State{}
 	}
 	return all
 }
 
-// promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
-// that cannot serve.
+// checkFailover checks a failover that the catalog has just applied. Only an in-sync replica may be promoted, and only
+// in place of a process that can no longer serve.
 func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
 	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number), s.ByID(string(e.GetFailover().GetCandidate().GetId()))
 	was := w.control.processes[dead.IncarnationID]
 	if !dead.HasInSyncReplica(&successor.Member) {
-		w.fail("node %d takes over from %d, and has no copy in sync", successor.Number, dead.Number)
+		w.fail("node %d is promoted in place of node %d but is not an in-sync replica", successor.Number, dead.Number)
 	}
 	if was == nil {
-		return // it has ended before it knew that it was a member
+		return // The process exited before it learned that it had joined.
 	}
 	w.onPromotion(was, w.control.processes[successor.IncarnationID])
 	if !was.dead && was.node.replaced {
 		w.Stats.Outlived++
 	}
 	if was.superseded = true; !was.dead && was.thawed == 0 && was.lease.Valid(was.node.monotonic()) {
-		w.fail("node %d is taken over, and has a lease", dead.Number)
+		w.fail("node %d was failed over while it held a lease", dead.Number)
 	}
 }
 
-// checkCopies checks the invariant on which all hangs: each copy that the catalog counts has the log as far as it was ever safe.
+// checkInSyncReplicas checks the central invariant of replication: every in-sync replica holds the log up to the
+// highest position that was ever committed.
 func (w *World) checkInSyncReplicas() {
 	d := &w.control.topo
 	for _, m := range d.Members {
@@ -234,14 +239,15 @@ func (w *World) checkInSyncReplicas() {
 				continue
 			}
 			if r := at.replicas[primary]; r == nil || r.position < primary.written {
-				w.fail("node %d counts as a copy of %d, whose log was safe up to %d, and has %+v", c.Member, m.Number, primary.written, r)
+				w.fail("node %d is an in-sync replica of node %d, whose log was committed up to %d, but it holds %+v", c.Member, m.Number, primary.written, r)
 			}
 		}
 	}
 	w.checkSurvivors()
 }
 
-// protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail, or with three copies any two.
+// fullyReplicated reports whether every shard has in-sync replicas that are not about to be removed. Any one node may
+// then fail, or any two with a replication factor of 3.
 func (w *World) fullyReplicated() bool {
 	d := &w.control.topo
 	for _, m := range d.Members {

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// base is what a process's coordinator.Coordinators stand on.
+// simRuntime is the coordinator.Runtime of a simulated process.
 type simRuntime struct{ p *process }
 
-// Do implements coordinator.Base.
+// Do implements coordinator.Runtime.
 func (b simRuntime) Do(t *engine.Task) {
 	if b.p.dead {
 		t.Result = engine.Waiting
@@ -31,7 +31,7 @@ func (b simRuntime) Do(t *engine.Task) {
 	s.runTask(t)
 }
 
-// Run implements coordinator.Base.
+// RunOnShard implements coordinator.Runtime.
 func (b simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
 	b.p.after(b.p.w.delay(), func() {
 		s := b.p.shard(shard)
@@ -43,7 +43,7 @@ func (b simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
 	})
 }
 
-// Spawn implements coordinator.Base.
+// Prefetch implements coordinator.Runtime.
 func (b simRuntime) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (b simRuntime) Spawn(s coordinator.Saga) {
@@ -57,13 +57,13 @@ func (b simRuntime) Spawn(s coordinator.Saga) {
 	b.p.after(b.p.w.delay(), func() { b.p.runCoordinator(func() { s.Start(tell) }) })
 }
 
-// Log implements coordinator.Base.
+// Log implements coordinator.Runtime.
 func (b simRuntime) Log() *changelog.Log { return b.p.log }
 
-// Now implements coordinator.Base.
+// Now implements coordinator.Runtime.
 func (b simRuntime) Now() int64 { return b.p.clock() }
 
-// Panicked implements coordinator.Base.
+// OnPanic implements coordinator.Runtime.
 func (b simRuntime) OnPanic(id engine.SagaID, p any) {
 	if p != any(injectedPanic{}) {
 		panic(p)
@@ -72,7 +72,7 @@ func (b simRuntime) OnPanic(id engine.SagaID, p any) {
 	b.p.w.trace("node %d: the coordinator of saga %d panics", b.p.number, id)
 }
 
-// Began implements coordinator.Base.
+// OnBegin implements coordinator.Runtime.
 func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
 	w, o := b.p.w, b.p.submitted[call]
 	switch len(tickets) {
@@ -80,13 +80,13 @@ func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 		delete(b.p.submitted, call)
 	case 1:
 		o = b.p.tickets[tickets[0]]
-		if g := o.batch; g != nil { // which has failed, or left this call out
+		if g := o.batch; g != nil { // The batch failed or excluded this call.
 			i := slices.Index(g.members, o)
 			o.excluded = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.RunSeparately
 		}
 		o.batch = nil
 		if o.point != nil {
-			w.retractEffect(o) // what it has read when it left its event loop counts for nothing
+			w.retractEffect(o) // Whatever the call read before it left its event loop is discarded.
 		}
 	default:
 		w.Stats.Batches++
@@ -102,10 +102,10 @@ func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64)
 	w.trace("node %d: saga %d is %v", b.p.number, id, o)
 }
 
-// crash is what ends a coordinator in the middle of its work.
+// injectedPanic is the panic value that crashes a coordinator in the middle of its work.
 type injectedPanic struct{}
 
-// turn runs a turn of a coordinator, which may crash in it.
+// runCoordinator runs f, which drives a coordinator, with crash points enabled.
 func (p *process) runCoordinator(f func()) {
 	was := p.inCoordinator
 	p.inCoordinator = true
@@ -113,12 +113,12 @@ func (p *process) runCoordinator(f func()) {
 		p.inCoordinator = was
 		if c := recover(); c != nil && c != any(injectedPanic{}) {
 			panic(c)
-		} // else it was not a coordinator that has crashed, and what it has sent is lost
+		} // An injected panic outside a coordinator only loses the message that was being sent.
 	}()
 	f()
 }
 
-// arrow is a place where a coordinator may crash, or its node.
+// crashPoint marks a place where a coordinator or its node may be made to crash.
 func (p *process) crashPoint() {
 	w := p.w
 	if !p.inCoordinator || p.dead {
@@ -135,19 +135,19 @@ func (p *process) crashPoint() {
 				}
 			})
 		}
-		p.dead = true // nothing else comes out of it
+		p.dead = true // The process produces no further output.
 		panic(injectedPanic{})
 	case w.crashPoints == w.o.CrashAt || w.chance(w.o.Faults.Panic):
 		panic(injectedPanic{})
 	}
 }
 
-// links are the other nodes as a process reaches them, and the event loop that drives the
-// sagas of its clients.
+// peerLinks connects a process to the other nodes. It also acts as the event loop that drives the sagas of the
+// process's clients.
 type peerLinks struct{ p *process }
 
-// Order implements coordinator.Peers and coordinator.Driver: the order travels as bytes, and
-// what is known at once comes back.
+// SendRequest implements coordinator.Peers and coordinator.Driver. The request is sent in its wire format, and an
+// immediate response returns on the same connection.
 func (l peerLinks) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	p := l.p
 	s := p.connTo(to)
@@ -161,7 +161,8 @@ func (l peerLinks) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) 
 	return true
 }
 
-// post sends a frame on a stream that this process has opened, once its log is safe. take runs at the other end, when that reads it.
+// post sends a frame on a connection that this process opened, as soon as its log is committed. The other end calls
+// handle when it reads the frame.
 func (l peerLinks) post(s *peerConn, size int, handle func()) {
 	p := l.p
 	s.gated += size
@@ -171,12 +172,12 @@ func (l peerLinks) post(s *peerConn, size int, handle func()) {
 	})
 }
 
-// arrived takes an order at the other end of a stream.
+// handleRequest decodes and executes a request at the receiving end of a connection.
 func (l peerLinks) handleRequest(s *peerConn, b []byte) {
 	p := l.p
 	parsed, err := wire.ParseSagaRequest(slices.Clone(b), p.env.Table)
 	if err != nil {
-		p.w.fail("an order does not come through: %v", err)
+		p.w.fail("cannot decode request: %v", err)
 		return
 	}
 	to, from := s.to, s.to.last()
@@ -194,7 +195,7 @@ func (l peerLinks) handleRequest(s *peerConn, b []byte) {
 	scribble(parsed)
 }
 
-// spoil makes an order what its memory may be from now on.
+// scribble overwrites a request, to expose code that keeps using the request's memory after it may have been reused.
 func scribble(o *engine.SagaRequest) {
 	for i := range o.Work {
 		w := &o.Work[i]
@@ -212,7 +213,7 @@ func scribble(o *engine.SagaRequest) {
 	clear(o.Participants)
 }
 
-// Answer implements coordinator.Peers.
+// SendResponse implements coordinator.Peers.
 func (l peerLinks) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
 	s := l.p.connTo(to)
 	if s == nil {
@@ -223,11 +224,11 @@ func (l peerLinks) SendResponse(to topology.MemberNumber, a *engine.SagaResponse
 	return true
 }
 
-// takeAnswer takes an answer that has come to a process as bytes.
+// handleResponse decodes a response and passes it to its coordinator.
 func (p *process) handleResponse(b []byte) {
 	parsed, err := wire.ParseSagaResponse(slices.Clone(b), p.w.o.Setup.shards)
 	if err != nil {
-		p.w.fail("an answer does not come through: %v", err)
+		p.w.fail("cannot decode response: %v", err)
 		return
 	}
 	p.runCoordinator(func() { p.sagas.HandleResponseOn(p, parsed) })
@@ -279,5 +280,5 @@ func (l peerLinks) Done(ticket uint64, out []byte) {
 	}
 }
 
-// On implements coordinator.Driver.
+// IsLoop implements coordinator.Driver.
 func (l peerLinks) IsLoop(loop any) bool { return loop == any(l.p) }

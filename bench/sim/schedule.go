@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 )
 
-// schedule is the only clock and the only source of chance of a world.
+// schedule is the event queue of a world, and its only source of time and randomness.
 type schedule struct {
 	rng      *rand.Rand
-	now      int64 // milliseconds of the true time, which no node knows
+	now      int64 // the true time in milliseconds, which no node knows
 	queue    events
 	sequence int
 }
@@ -51,5 +51,5 @@ func (s *schedule) every(ms int64, f func()) {
 	})
 }
 
-// between returns a random time of at least low and less than high milliseconds.
+// between returns a random number of milliseconds in the range [low, high).
 func (s *schedule) between(low, high int64) int64 { return low + s.rng.Int64N(high-low) }

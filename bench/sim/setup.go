@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Setup is what worlds share: the table and the programs. It does not change.
+// Setup holds the command table and the programs, which all worlds share. It is immutable.
 type Setup struct {
 	shards   int
 	table    *command.Table
@@ -30,7 +30,7 @@ type Setup struct {
 	scripts  *script.Engine
 }
 
-// NewSetup returns a setup for worlds of so many shards.
+// NewSetup returns a Setup for worlds with the given number of shards.
 func NewSetup(shards int) (*Setup, error) {
 	engines, spanning := shard.Commands(), programs.Commands()
 	table, err := command.NewTable(topLevelSpecs(engines, spanning), []*command.Spec{&selectSpec})
@@ -43,7 +43,7 @@ func NewSetup(shards int) (*Setup, error) {
 	}, nil
 }
 
-// newEnv returns the env of a new process, which knows no directory yet.
+// newEnv returns the saga.Env of a new process, which has an empty topology.
 func (s *Setup) newEnv(number topology.MemberNumber) *saga.Env {
 	env := saga.NewEnv(s.table, s.slots, nil, s.programs)
 	env.Scripts = s.scripts
@@ -57,21 +57,20 @@ func (s *Setup) newEnv(number topology.MemberNumber) *saga.Env {
 	return env
 }
 
-// find returns a command by its name, internal or not.
+// find returns the command with the given name, which may be internal. It panics if there is none.
 func (s *Setup) find(name string) *command.Info {
 	for _, info := range s.table.All() {
 		if info.FullName == name {
 			return info
 		}
 	}
-	panic("sim: no command " + name)
+	panic("sim: unknown command " + name)
 }
 
-// selectRow stands for the gateway's SELECT, the command of a connection that
-// transactions have here.
+// selectSpec stands in for the gateway's SELECT, the only connection-level command that simulated transactions use.
 var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
-// connection runs it.
+// connection executes SELECT.
 type connection struct{}
 
 // RunLocal implements saga.Local.
@@ -85,7 +84,7 @@ func (connection) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.W
 	out.OK()
 }
 
-// topRows are the rows that are no subcommands of others.
+// topLevelSpecs returns the specs that are not subcommands.
 func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*command.Spec) {
 	var all, subs []*command.Spec
 	for _, c := range engines {
@@ -102,14 +101,13 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*co
 	return top
 }
 
-// has tells whether clients can name the command.
+// has reports whether clients can call the named command.
 func (s *Setup) has(name string) bool { return s.table.Lookup([]byte(name)) != nil }
 
-// seedOfShards is the seed of the shards' hash functions, which no check
-// depends on.
+// shardSeed seeds the shards' hash functions. No check depends on its value.
 const shardSeed = 1
 
-// engine returns a shard that is elsewhere.
+// engine returns a closed engine for shard i.
 func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
 	first, count := topology.SlotRange(i, s.shards)
 	return engine.New(engine.Options{

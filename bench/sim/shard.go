@@ -5,18 +5,18 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// shardNode is a shard's actor at one process.
+// shardNode is the actor of one shard in one process.
 type shardNode struct {
 	p              *process
 	index          int
 	engine         *engine.Engine
-	importedMove   uint64   // the move that has brought its data, 0: none
-	undoneExpiries []string // keys that had ended, and whose end is undone just now
-	overdueAtOpen  []string // keys whose time had come in the data that it opens with
-	overdueDeleted []string // as lingering, but a prepared saga has removed them
+	importedMove   uint64   // the ID of the move whose data it has imported, or 0
+	undoneExpiries []string // keys whose expiry is being undone by a rollback
+	overdueAtOpen  []string // keys that were past their expiry time when the shard opened
+	overdueDeleted []string // like overdueAtOpen, but removed by a prepared saga
 	early          []earlyExpiry
 	stalledUntil   int64
-	backlog        []func() // what has come meanwhile
+	backlog        []func() // work that arrived while the shard was stalled
 }
 
 func newShardNode(p *process, i int) *shardNode {
@@ -26,18 +26,18 @@ func newShardNode(p *process, i int) *shardNode {
 	return s
 }
 
-// enter opens a shard that this node has from now on.
+// open opens a shard whose primary this node has become.
 func (s *shardNode) open(assigned *topology.Assignment) {
 	e, w := s.engine, s.p.w
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return
 	}
 	if assigned.PromotedFrom != 0 {
-		s.close() // it may have been here before, and have missed the directories since
+		s.close() // The shard may still be open from an earlier assignment if the node missed topologies.
 	}
 	if s.openRecovered(assigned) {
 		if w.o.RealCatalog {
-			e.AbortImport() // of a move that has ended with its source
+			e.AbortImport() // The move ended when its source failed.
 		}
 		w.clockBounds[s.index] = clockBound{}
 		s.observeExpiry()
@@ -55,12 +55,12 @@ func (s *shardNode) open(assigned *topology.Assignment) {
 		w.recordShardLoss(s.index)
 	}
 	s.importedMove = 0
-	w.trace("node %d opens shard %d under %d", s.p.number, s.index, assigned.Epoch)
+	w.trace("node %d opens shard %d at epoch %d", s.p.number, s.index, assigned.Epoch)
 	e.Open(assigned.Epoch)
 	w.checkOpen(s)
 }
 
-// leave closes a shard that another node has.
+// close closes a shard whose primary is now another node.
 func (s *shardNode) close() {
 	if s.engine.Closed() {
 		return
@@ -70,13 +70,13 @@ func (s *shardNode) close() {
 	s.engine.EndExport(false)
 }
 
-// opened checks that a shard is open once, and never under an older epoch again.
+// checkOpen checks that a shard is open on only one node and that its epoch always increases.
 func (w *World) checkOpen(s *shardNode) {
 	if s.p.superseded {
-		return // it does not know yet, and serves nobody
+		return // The process does not know yet that it was superseded, but it serves no clients.
 	}
 	if s.engine.Epoch() <= w.lastEpoch[s.index] {
-		w.fail("shard %d is opened under the epoch %d after %d", s.index, s.engine.Epoch(), w.lastEpoch[s.index])
+		w.fail("shard %d is opened at epoch %d after epoch %d", s.index, s.engine.Epoch(), w.lastEpoch[s.index])
 	}
 	w.lastEpoch[s.index] = s.engine.Epoch()
 	for _, n := range w.nodes[1:] {
@@ -84,12 +84,12 @@ func (w *World) checkOpen(s *shardNode) {
 			continue
 		}
 		if o := n.p.shards[s.index].engine; !o.Closed() && !o.Sealed() {
-			w.fail("shard %d is open at node %d and at node %d", s.index, s.p.number, n.number)
+			w.fail("shard %d is open on both node %d and node %d", s.index, s.p.number, n.number)
 		}
 	}
 }
 
-// tick is the shard's own.
+// tick runs the shard's background work and may stall the shard.
 func (s *shardNode) tick() {
 	if s.p.w.chance(s.p.w.o.Faults.Stall) {
 		s.p.w.Stats.Stalls++
@@ -104,12 +104,12 @@ func (s *shardNode) tick() {
 	}
 }
 
-// timing is how far a shard's time may be ahead of real time. It advances as that does,
-// whoever has the shard and whatever the clocks of other nodes say, but for the hundredth
-// by which it approaches its owner's clock. Once a clock has jumped that is not checked any more.
+// clockBound limits how far a shard's time may be ahead of true time. A shard's time advances with true time, whichever
+// node is its primary and whatever other clocks say, except that it may run 1% faster to approach its primary's clock.
+// The bound is no longer checked once any clock has jumped.
 type clockBound struct {
 	known    bool
-	maxAhead int64 // at the time of at
+	maxAhead int64 // as of the time at
 	at       int64
 }
 
@@ -118,16 +118,16 @@ func (t *clockBound) check(s *shardNode) {
 	if !t.known {
 		*t = clockBound{true, ahead, w.now}
 	}
-	const slack = 2 * maxFastDelay // of a message that was under way with the time
+	const slack = 2 * maxFastDelay // the delay of a message that carried the time
 	if limit := t.maxAhead + (w.now-t.at)/100 + slack; ahead > limit && w.Stats.Jumps == 0 {
-		w.fail("the time of shard %d is %d ms ahead, and should be %d at most", s.index, ahead, limit)
+		w.fail("the time of shard %d is %d ms ahead, want at most %d", s.index, ahead, limit)
 	}
 }
 
-// idle tells whether the shard can run something at once.
+// idle reports whether the shard can run work immediately.
 func (s *shardNode) idle() bool { return s.p.w.now >= s.stalledUntil && len(s.backlog) == 0 }
 
-// take runs f on the shard, after its pause, and after what has come before.
+// enqueue runs f on the shard once any stall has ended and earlier work has run.
 func (s *shardNode) enqueue(f func()) {
 	if s.idle() {
 		s.do(f)
@@ -156,24 +156,24 @@ func (s *shardNode) do(f func()) {
 		return
 	}
 	if e := s.engine; !e.Closed() && e.Epoch() < w.lastEpoch[s.index] && !e.Sealed() && !s.p.superseded {
-		w.fail("shard %d runs at node %d under %d after %d", s.index, s.p.number, e.Epoch(), w.lastEpoch[s.index])
+		w.fail("shard %d runs on node %d at epoch %d after epoch %d", s.index, s.p.number, e.Epoch(), w.lastEpoch[s.index])
 	}
 	f()
 	s.settle()
 }
 
-// settle is called after whatever the shard has done.
+// settle flushes the engine and schedules a log write. It must be called after any work on the shard.
 func (s *shardNode) settle() {
 	s.engine.Flush()
 	s.p.scheduleWrite()
 }
 
-// carryOut has the shard carry out a task, and notes what the call's moment is.
+// runTask runs a task on the shard and updates the linearization point of its call.
 func (s *shardNode) runTask(t *engine.Task) {
 	e, w := s.engine, s.p.w
 	crowded, alone := e.HasSharedKeys(), e.LockUpgradeWaits
 	if t.Kind != engine.TaskRun {
-		w.trace("node %d, shard %d: saga %d ends, %d", s.p.number, t.Shard, t.Saga, t.Kind)
+		w.trace("node %d, shard %d: saga %d ends with task kind %d", s.p.number, t.Shard, t.Saga, t.Kind)
 	}
 	switch o := w.calls[t.Saga]; {
 	case t.Kind == engine.TaskAbort || t.Kind == engine.TaskRetry:
@@ -184,7 +184,7 @@ func (s *shardNode) runTask(t *engine.Task) {
 	case !s.p.superseded || o == nil || o.at == s.p:
 		w.noteCommit(t.Saga, t.Attempt)
 		s.p.noteCommit(t)
-	default: // its heir's word counts, unless that gets this record
+	default: // The successor decides, unless it receives this record.
 		defer func(c lateCommit) {
 			c.position = s.p.last()
 			s.p.lateCommits = append(s.p.lateCommits, c)
@@ -210,7 +210,7 @@ func (s *shardNode) runTask(t *engine.Task) {
 	w.Stats.ExpiryUpgrades += int(e.LockUpgradeWaits - alone)
 }
 
-// ran notes that a task has run.
+// noteTask records that a task has run.
 func (s *shardNode) noteTask(t *engine.Task) {
 	w := s.p.w
 	s.p.noteTask(t)
@@ -220,10 +220,10 @@ func (s *shardNode) noteTask(t *engine.Task) {
 	}
 }
 
-// heard counts what shards tell coordinators.
+// responseCounter counts the responses that shards send to coordinators and passes them on.
 type responseCounter struct{ p *process }
 
-// Answer implements engine.Coordinators.
+// Respond implements engine.Coordinators.
 func (h responseCounter) Respond(a *engine.SagaResponse) {
 	if a.Kind == engine.ResponseWound {
 		h.p.w.Stats.Wounds++

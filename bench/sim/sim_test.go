@@ -14,85 +14,84 @@ import (
 )
 
 var (
-	seeds         = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
-	first         = flag.Uint64("seed", 1, "the first of them")
-	worlds        = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
-	keepGoing     = flag.Bool("on", false, "go on after a seed has failed")
-	traceFailures = flag.Bool("tell", false, "write down what happens in worlds that fail")
+	seeds         = flag.Int("seeds", 100, "number of seeds to run for each kind of world")
+	first         = flag.Uint64("seed", 1, "first seed")
+	worlds        = flag.Int("worlds", 1, "number of worlds in which every fault point is tried")
+	keepGoing     = flag.Bool("on", false, "continue after a seed has failed")
+	traceFailures = flag.Bool("tell", false, "log a trace of each world that fails")
 )
 
-// anything goes wrong, also at several nodes if they keep their data.
+// allFaults enables all common faults. They hit several nodes at once if the nodes keep their data.
 var allFaults = Faults{
 	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03, Move: 0.05, Skew: 2000,
 }
 
-// worldKind is a kind of world; each seed makes another one of it.
+// worldKind is a family of worlds, with one world for each seed.
 type worldKind struct {
 	name   string
 	shards int
-	// meets are the numbers in Stats that are not 0 after many worlds.
+	// covers names the fields of Stats that must be nonzero after many worlds.
 	covers string
 	make   func(seed uint64) Options
 }
 
 var worldKinds = slices.Concat([]worldKind{
-	{"node", 4, "Panics Stalls Groups Expired Crowds", func(seed uint64) Options {
+	{"node", 4, "Panics Stalls Batches Expired SharedLocks", func(seed uint64) Options {
 		o := Options{Nodes: 1, Clients: 3 + int(seed%4), Calls: 10}
 		if seed%2 == 1 {
 			o.Faults = Faults{Panic: 0.01, Stall: 0.1}
 		}
 		return o
 	}},
-	{"calm", 6, "Commits Blocked Handed Wounds Groups Expired Crowds Workspaces", cluster(Faults{})},
-	{"lossy", 6, "Dropped Doubled Slowed Panics Skewed Confirms Groups Expired Crowds Workspaces",
+	{"calm", 6, "Commits Blocked Handoffs Wounds Batches Expired SharedLocks Workspaces", cluster(Faults{})},
+	{"lossy", 6, "Dropped Duplicated Slowed Panics Skewed Confirms Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Skew: 60_000})},
-	{"moves", 6, "Moves Moved Late Refused Groups Expired Crowds Workspaces", cluster(Faults{Move: 0.2, Lag: 0.2, Duplicate: 0.02, Slow: 0.02})},
-	{"pauses", 6, "Pauses Downs Ups Fenced Late Stalls Skewed Confirms Unknown Failed Groups Expired Crowds Workspaces",
+	{"moves", 6, "Moves Moved Late Refused Batches Expired SharedLocks Workspaces", cluster(Faults{Move: 0.2, Lag: 0.2, Duplicate: 0.02, Slow: 0.02})},
+	{"pauses", 6, "Pauses Downs Ups Fenced Late Stalls Skewed Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Pause: 0.1, Lag: 0.2, Stall: 0.01, Skew: 5000})},
-	{"cuts", 6, "Cuts OneWay Downs Ups Fenced Late Dropped Skewed Confirms Asks Unknown Failed Groups Expired Crowds Workspaces",
+	{"cuts", 6, "Cuts OneWay Downs Ups Fenced Late Dropped Skewed Confirms VoteRequests Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Cut: 0.05, Lag: 0.2, Drop: 0.01, Slow: 0.02, Skew: 50})},
-	{"crashes", 6, "Crashes Restarts Downs Late Confirms Unknown Failed Groups Expired Crowds Workspaces",
+	{"crashes", 6, "Crashes Restarts Downs Late Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Crash: 0.03, Lag: 0.2, Slow: 0.02, SetBack: true})},
-	{"losses", 6, "Crashes Restarts Moves Moved Confirms Unknown Failed Groups Expired Crowds Workspaces",
+	{"losses", 6, "Crashes Restarts Moves Moved Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Crash: 0.03, Move: 0.3, Lag: 0.2, Slow: 0.02})},
-	{"disks", 6, "Crashes Restarts Revived Forgotten Moved Asks Unknown Groups Workspaces",
+	{"disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Disks = true })},
-	{"all disks", 6, "Crashes Restarts Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
+	{"all disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Disks = true })},
-	{"copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces",
+	{"copies", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
-	{"all copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
+	{"all copies", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
-	{"rests", 6, "Lent Returned Restarts Takeovers Blocked Groups Workspaces",
+	{"rests", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
 		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
-	{"all rests", 6, "Lent Restarts Takeovers Revived Moved Groups Pauses Cuts Panics",
+	{"all rests", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
-	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
+	{"brief", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.ExpiringKeys, o.Think = true, 20
 		return o
 	}},
-	{"slices", 6, "Crashes Restarts Moves Moved Doubled Slowed Groups", with(cluster(
+	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", with(cluster(
 		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
-	{"sliced copies", 6, "Crashes Restarts Takeovers Moved Groups",
+	{"sliced copies", 6, "Crashes Restarts Failovers Moved Batches",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Slices = true, true })},
-	{"whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Revived Forgotten Moved Groups",
+	{"whole", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
 		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
-	{"all whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Moved Groups Pauses Cuts Panics Downs Ups",
+	{"all whole", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
-	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
+	{"whole disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
-	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
+	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
 		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Duplicate: 0.02, Skew: 2000},
 	), func(o *Options) { o.RealCatalog, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
-	{"all", 6, "Dropped Doubled Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed " +
-		"Downs Ups Fenced Confirms Asks Refused Unknown Failed Groups Expired Crowds Workspaces",
+	{"all", 6, "Dropped Duplicated Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed ",
 		cluster(Faults{
 			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
 }, checkpointKinds, memberKinds, partitionKinds)
 
-// with changes the options that make returns.
+// with returns a generator that applies change to the options of another generator.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
 	return func(seed uint64) Options {
 		o := make(seed)
@@ -159,10 +158,10 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// few is so few worlds that they need not meet everything.
+// minCoverageSeeds is the number of seeds below which coverage is not checked.
 const minCoverageSeeds = 100
 
-// check looks whether the worlds have met what they are made for.
+// check verifies that the worlds exercised the situations that they were designed for.
 func (k *worldKind) check(t *testing.T, all *Stats) {
 	t.Helper()
 	if *seeds < minCoverageSeeds {
@@ -170,12 +169,12 @@ func (k *worldKind) check(t *testing.T, all *Stats) {
 	}
 	for _, name := range strings.Fields(k.covers) {
 		if reflect.ValueOf(*all).FieldByName(name).Int() == 0 {
-			t.Errorf("%s: none in %d worlds", name, *seeds)
+			t.Errorf("%s did not occur in %d worlds", name, *seeds)
 		}
 	}
 }
 
-// Seeds that have found defects.
+// TestKnownSeeds runs the seeds that have found bugs.
 func TestKnownSeeds(t *testing.T) {
 	text, err := os.ReadFile("testdata/seeds.txt")
 	if err != nil {
@@ -198,7 +197,7 @@ func TestKnownSeeds(t *testing.T) {
 	}
 }
 
-// arrows are what can cut one of them.
+// faultPoints lists the faults that can be injected at a single message.
 var faultPoints = []struct {
 	name  string
 	cut   func(o *Options, at int)
@@ -206,13 +205,13 @@ var faultPoints = []struct {
 }{
 	{"coordinator", func(o *Options, at int) { o.CrashAt = at }, func(s *Stats) int { return s.Panics }},
 	{"node", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, 1000 }, func(s *Stats) int { return s.Crashes }},
-	{"node for good", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, forever }, func(s *Stats) int { return s.Crashes }},
+	{"node permanently", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, forever }, func(s *Stats) int { return s.Crashes }},
 	{"node with a disk", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Disks = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
-	{"node with a disk for good", func(o *Options, at int) {
+	{"node with a disk permanently", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.DownFor, o.Disks, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
-	{"node with a copy", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
-	{"node with a copy for good", func(o *Options, at int) {
+	{"node with a replica", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
+	{"node with a replica permanently", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
 	{"all nodes", func(o *Options, at int) {
@@ -221,8 +220,8 @@ var faultPoints = []struct {
 	{"link", func(o *Options, at int) { o.CutAt = at }, func(s *Stats) int { return s.Cuts }},
 }
 
-// Every arrow of a coordinator's is cut once by its crash, and once by that of its
-// node, and every arrow between nodes by a cut of its link. All ends in good time.
+// TestEveryFaultPoint crashes the coordinator or its node at each of its messages in turn, and cuts the link at each
+// message between nodes. Every run must finish correctly within the time limit.
 func TestEveryFaultPoint(t *testing.T) {
 	for _, a := range faultPoints {
 		t.Run(a.name, func(t *testing.T) {
@@ -234,11 +233,11 @@ func TestEveryFaultPoint(t *testing.T) {
 					a.cut(&o, at)
 					stats := run(t, o)
 					if t.Failed() {
-						t.Errorf("at arrow %d", at)
+						t.Errorf("at fault point %d", at)
 					}
 					if a.count(&stats) == 0 {
-						if at < 25 { // of calls in groups there are fewer
-							t.Errorf("only %d arrows", at)
+						if at < 25 { // Batched calls have fewer messages.
+							t.Errorf("only %d fault points", at)
 						}
 						break
 					}
@@ -248,7 +247,7 @@ func TestEveryFaultPoint(t *testing.T) {
 	}
 }
 
-// Worlds leave no goroutines, which would keep their memory: thousands of them run in one process.
+// Worlds must not leak goroutines, which would keep their memory alive. Thousands of worlds run in one process.
 func TestWorldsLeakNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	for _, k := range worldKinds {
@@ -264,7 +263,7 @@ func TestWorldsLeakNoGoroutines(t *testing.T) {
 	}
 }
 
-// The same seed gives the same run.
+// The same seed produces the same run.
 func TestRunsAreDeterministic(t *testing.T) {
 	for _, k := range worldKinds {
 		for seed := uint64(1); seed <= 4; seed++ {

@@ -14,30 +14,30 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// In worlds with copies a node's log is at its partner, which is the next node that is up, instead of on a disk: what is written
-// is what the partner has. If the node is down the partner takes its shards over.
+// With Options.Replicated, a node's log is kept by its replica, the next node that is up, instead of on a disk: a
+// record counts as written once the replica holds it. When the node goes down, the replica is promoted.
 
-// copied is what a process has to do with copies.
+// replicationState is the part of a process's state that concerns replication and failover.
 type replicationState struct {
-	image       *vfs.Memory // its log as its partner has it, nil: the process writes that still
-	superseded  bool        // another node has taken it over, so that nothing of it counts any more
+	image       *vfs.Memory // its log as its replica holds it, or nil while the process still writes to it
+	superseded  bool        // The process has been failed over or replaced, so nothing that it does counts anymore.
 	promoted    map[topology.IncarnationID]*coordinator.RecoveredState
-	senders     []*replicaSender      // in a whole world, as are these:
-	replicas    map[*process]*replica // of the logs of others
-	logEnd      *uint64               // where its log ends for good, nil: nobody has taken that over
+	senders     []*replicaSender      // used only with the real catalog, as is replicas
+	replicas    map[*process]*replica // replicas of the logs of other processes
+	logEnd      *uint64               // the final end of its log after a failover, or nil
 	lateCommits []lateCommit
 	promotion   promotion
 	switchoverState
-	switchoverImages map[int]*vfs.Memory // by shard: the log of who has handed it over
+	switchoverImages map[int]*vfs.Memory // by shard, the log of the previous primary at the switchover
 }
 
-// lateCommit is one of a process that was taken over already. A holder's copy may still get it.
+// lateCommit is a commit by a process that has already been failed over. A surviving replica may still receive it.
 type lateCommit struct {
 	saga              engine.SagaID
 	attempt, position uint64
 }
 
-// seal ends the writing of a process's log.
+// supersede takes the final image of the process's log and marks the process as superseded.
 func (p *process) supersede() {
 	if p.image == nil {
 		p.image = p.node.disk.AfterProcessExit()
@@ -45,7 +45,7 @@ func (p *process) supersede() {
 	p.superseded = true
 }
 
-// partner gives each member that is up a partner that is.
+// assignReplicas gives each member that is up a replica that is also up.
 func (a *controlPlane) assignReplicas() {
 	changed := false
 	for i := range a.topo.Members {
@@ -64,16 +64,17 @@ func (a *controlPlane) assignReplicas() {
 	}
 }
 
-// takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
+// failOver promotes the replica of a member whose process has exited or is presumed to have.
 func (a *controlPlane) failOver(m *topology.Member) {
 	successor, was := a.topo.Member(m.InSync[0].Member), a.processes[m.IncarnationID]
 	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID || was == nil {
 		return
 	}
 	a.w.Stats.Failovers++
-	a.w.trace("node %d takes over process %d of node %d", successor.Number, m.IncarnationID, m.Number)
+	a.w.trace("node %d is promoted in place of incarnation %d of node %d", successor.Number, m.IncarnationID, m.Number)
 	was.supersede()
-	was.discardHistoryAfter(was.written) // also if it lives on: a saga may run again at the heir
+	// This applies even if the process is still alive, because a saga may run again on the new primary.
+	was.discardHistoryAfter(was.written)
 	for i := range a.topo.Assignments {
 		s := &a.topo.Assignments[i]
 		if s.Primary == m.Number || s.MoveTarget == m.Number {
@@ -96,22 +97,22 @@ func (a *controlPlane) failOver(m *topology.Member) {
 	a.publish()
 }
 
-// read returns what another process's log has come to.
+// readLog replays the log of another process and returns the resulting state.
 func (p *process) readLog(image *vfs.Memory) *replay.State {
 	store, found, err := persist.Open(persist.Options{
 		FS: image.AfterProcessExit(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
 	})
 	if err != nil {
-		p.w.fail("node %d cannot read the log of another: %v", p.number, err)
+		p.w.fail("node %d cannot read the log of another node: %v", p.number, err)
 		return &replay.State{}
 	}
 	_ = store.Close()
 	return &found.State
 }
 
-// adopt makes a copy the shard's data. This node's partner has it at once.
+// adopt makes replicated data the shard's own. In the simple model, this node's replica receives the data immediately.
 func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace) {
-	if s.p.w.o.RealCatalog { // or is filled
+	if s.p.w.o.RealCatalog { // With the real catalog, the replica needs a full sync.
 		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
 		s.p.driver.markUncheckpointed(s.index)
 		return
@@ -120,7 +121,7 @@ func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace
 	s.engine.Adopt(data, changelog.Retained, s.p.clock())
 }
 
-// remains returns what this process has of another one that it has taken over.
+// recoveredState returns the state that p has recovered from a failed process whose shards it took over.
 func (p *process) recoveredState(of topology.IncarnationID) *coordinator.RecoveredState {
 	if r := p.promoted[of]; r != nil {
 		return r
@@ -132,7 +133,8 @@ func (p *process) recoveredState(of topology.IncarnationID) *coordinator.Recover
 		return nil
 	}
 	for i, a := range p.env.Topology.Load().Assignments {
-		if retained, ok := found.Shards[i]; ok && a.FromSwitchover() { // it was taken out of the copy
+		// The shard was already detached from the replica.
+		if retained, ok := found.Shards[i]; ok && a.FromSwitchover() {
 			retained.KS.Close()
 			delete(found.Shards, i)
 		}
@@ -140,7 +142,7 @@ func (p *process) recoveredState(of topology.IncarnationID) *coordinator.Recover
 	p.w.Stats.Recovered += len(found.Prepared)
 	r, err := coordinator.NewRecoveredState(of, found)
 	if err != nil {
-		p.w.fail("node %d, process %d: %v", p.number, of, err)
+		p.w.fail("node %d, incarnation %d: %v", p.number, of, err)
 		return nil
 	}
 	if p.promoted == nil {
@@ -152,13 +154,14 @@ func (p *process) recoveredState(of topology.IncarnationID) *coordinator.Recover
 	return r
 }
 
-// takeOver opens a shard with what a process of another node had; false: that had nothing.
+// openPromoted opens the shard with the data recovered from its failed primary. It returns false if that data is
+// missing.
 func (s *shardNode) openPromoted(assigned *topology.Assignment) bool {
 	p := s.p
 	retained := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
 	defer retained.Txns.ShardDone(s.index)
 	if retained.Data == nil || !assigned.Matches(retained.StoredShard) {
-		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, retained.StoredShard)
+		p.w.fail("shard %d was lost with incarnation %d; the replica holds %+v", s.index, assigned.PromotedFrom, retained.StoredShard)
 		return false
 	}
 	s.adopt(assigned, retained.Data)

@@ -10,24 +10,26 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// A planned stop follows gateway/rest.go and partner/give.go. A node seals its shards, lends them to its partner by one entry of the
-// catalog, and ends when its sagas have. Its next process gets them back in the same way. Anything may happen to the node that
-// gives. The one that takes is spared until its own partner has the shards, as one node fails at a time.
+// Without the real catalog, a graceful restart is a simplified model of the production switchover. A node seals its
+// shards, switches them over to its replica in one catalog entry, and exits once its sagas have finished. Its next
+// process gets the shards back in the same way. Any fault may hit the old primary. The new primary is spared until its
+// own replica holds the shards, because only one node fails at a time.
 
-// exchange is one of roles.
+// simpleSwitchover is a switchover in a world without the real catalog.
 type simpleSwitchover struct {
 	from, to  *process
-	epochs    []uint64 // by shard, 0: it stays
+	epochs    []uint64 // by shard; 0 for shards that stay
 	temporary bool
 	since     int64
-	decided   bool // the catalog has carried it out, or never will
+	decided   bool // The catalog has applied the switchover, or never will.
 }
 
-// exchangePatience is how long shards are sealed for an exchange that does not come about, and how long a node waits for its
-// sagas before it ends.
+// switchoverTimeout is how many milliseconds shards stay sealed before a switchover is abandoned. It also limits how
+// long a node waits for its sagas before it exits.
 const switchoverTimeout = 500
 
-// rest begins to give back what was lent, or else a planned stop.
+// gracefulRestart switches shards back to their preferred primary if any are held for one, and otherwise starts a
+// graceful restart.
 func (w *World) gracefulRestart() {
 	if w.o.RealCatalog {
 		w.beginGracefulRestart()
@@ -51,13 +53,13 @@ func (w *World) gracefulRestart() {
 			x.epochs[i] = a.Epoch
 		}
 	}
-	w.trace("node %d is to give %v to node %d", x.from.number, x.epochs, to)
+	w.trace("node %d starts a switchover of %v to node %d", x.from.number, x.epochs, to)
 	w.control.switchover = x
 	x.each(func(s *shardNode) { s.enqueue(s.engine.Seal) })
 	x.tick()
 }
 
-// each calls f with the shards at the node that gives.
+// each calls f for each shard of the switchover on the old primary.
 func (x *simpleSwitchover) each(f func(*shardNode)) {
 	for i, epoch := range x.epochs {
 		if epoch != 0 {
@@ -66,7 +68,8 @@ func (x *simpleSwitchover) each(f func(*shardNode)) {
 	}
 }
 
-// tick proposes the exchange once the shards are sealed and the log is safe, or gives it up.
+// tick proposes the switchover once the shards are sealed and the log is committed, or abandons it after
+// switchoverTimeout.
 func (x *simpleSwitchover) tick() {
 	p, w := x.from, x.from.w
 	switch {
@@ -87,7 +90,7 @@ func (x *simpleSwitchover) tick() {
 	})
 }
 
-// commit is the catalog's entry.
+// commit applies the switchover in the catalog.
 func (x *simpleSwitchover) commit() {
 	p, w := x.from, x.from.w
 	m := w.control.topo.Member(p.number)
@@ -119,7 +122,7 @@ func (x *simpleSwitchover) commit() {
 	}
 }
 
-// end ends the process that has lent its shards.
+// end stops the old primary's process.
 func (x *simpleSwitchover) end() {
 	p, w := x.from, x.from.w
 	p.after(moveTick, func() {
@@ -132,7 +135,7 @@ func (x *simpleSwitchover) end() {
 	})
 }
 
-// takeHanded opens a shard with what the log of the process that has handed it over had at that moment.
+// openFromImage opens the shard with the data in its previous primary's log as of the switchover.
 func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 	p := s.p
 	found := p.readLog(p.switchoverImages[s.index])
@@ -142,7 +145,7 @@ func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
 	})
 	if retained.Epoch != assigned.Epoch-1 || promised {
-		p.w.fail("shard %d is handed over with epoch %d for %d; with a prepared saga: %v", s.index, retained.Epoch, assigned.Epoch, promised)
+		p.w.fail("shard %d was switched over with epoch %d for epoch %d; has a prepared saga: %v", s.index, retained.Epoch, assigned.Epoch, promised)
 		return false
 	}
 	delete(found.Shards, s.index)

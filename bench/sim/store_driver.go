@@ -9,59 +9,65 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// Machines are the faults of whole worlds with disks.
+// MachineFaults are the faults of worlds with the real catalog and disks.
 type MachineFaults struct {
-	// Blackout is the probability in a faultTick that all machines lose their power.
+	// Blackout is the probability per faultTick that all machines lose power.
 	Blackout float64
-	// Disk, if not nil, makes stores sync and make checkpoints, on disks that fail.
+	// Disk, if not nil, makes stores sync and write checkpoints on unreliable disks.
 	Disk *DiskFaults
 }
 
-// DiskFaults tell how stores work, and what goes wrong with their disks.
+// DiskFaults sets the fsync policy of the stores and the faults of their disks.
 type DiskFaults struct {
 	Policy persist.Policy
-	// Full is the probability in a driveTick that a disk has no room for a while.
+	// Full is the probability per storeTick that a disk becomes temporarily full.
 	Full float64
-	// Slow and Fail are those of a sync: it takes slowSync, or it fails and what it was to write never reaches the disk.
+	// Slow is the probability that a sync takes slowSync. Fail is the probability that a sync fails and its data never
+	// reaches the disk.
 	Slow, Fail float64
-	// Power is that of a crash, that the machine has lost its power. It is for persist.Always.
+	// Power is the probability that a crash is a power loss. It is meant for use with persist.Always.
 	Power float64
 }
 
-// Drives count what stores have met.
+// StoreStats counts what happened to the stores.
 type StoreStats struct {
-	// Rounds of checkpoints, crashes during one, processes that began with checkpoints, shards that were taken over and brought to the disk.
+	// Checkpoint rounds, crashes during a round, processes that started from checkpoints, and promoted shards that were
+	// checkpointed.
 	Rounds, Interrupted, Resumed, PromotedCheckpoints int
-	// Writes that found no room, syncs that were slow or failed, segments that were written anew after that, losses of power, and log ends that were torn.
+	// Writes to a full disk, slow syncs, failed syncs, segments rewritten after a failed sync, power losses, and torn
+	// log tails.
 	DiskFull, SlowSyncs, FailedSyncs, Rewritten, PowerLosses, Torn int
-	// Shards that were read from a disk and compared with their digests, and flipped bits that were reported.
+	// Recovered shards that were compared with their digests, and bit flips that were reported as corruption.
 	Digests, Flips int
 }
 
 const (
 	storeTick = 200
-	// segmentBytes and leastLog are so small that there are many segments and checkpoints.
+	// segmentBytes and minLogBytes are tiny, so that there are many segments and checkpoints.
 	segmentBytes, minLogBytes = 1500, 600
-	// hastens is how often a process crashes at a step of its checkpoints, as a part of how often it does in a faultTick.
+	// checkpointCrashRate is the probability of a crash at each step of a checkpoint, as a fraction of Faults.Crash.
 	checkpointCrashRate = 0.03
-	// troubleLimit is how long a store may refuse writes after the last fault of its disk. It tries checkpoints again after ten seconds.
+	// storeRecoveryLimit is how many milliseconds a store may keep rejecting writes after the last disk fault. A store
+	// retries checkpoints after ten seconds.
 	storeRecoveryLimit = 30e3
 )
 
-// drive does for a process's store what gateway.storage and the store's goroutines do. Its methods may be called on nil, and do nothing then.
+// storeDriver does the work of the gateway and of the store's background goroutines for one simulated store. The
+// methods that the process calls do nothing on a nil storeDriver.
 type storeDriver struct {
 	jobs
 	faults         *DiskFaults
 	files          *faultyFS
 	woken          bool
-	maintaining    bool  // a job runs tend, or is about to
-	due            bool  // a second has passed
-	saving         bool  // checkpoints are being made
-	uncheckpointed []int // shards that were taken over, and are not on the disk yet
-	lastHealthy    int64 // when last the store took writes, or its disk had a fault
+	maintaining    bool  // A job is running maintain or is about to.
+	due            bool  // A second has passed since the last periodic maintenance.
+	saving         bool  // Checkpoints are being written.
+	uncheckpointed []int // promoted shards that are not on disk yet
+	lastHealthy    int64 // when the store last accepted writes or its disk last had a fault
 }
 
-// newDrive returns the drive of a process that starts, and makes the options of its store use that.
+// newStoreDriver returns the driver for a starting process and installs it in o. It returns nil in worlds without disk
+// faults.
 func newStoreDriver(p *process, o *persist.Options) *storeDriver {
 	if p.w.o.Faults.Disk == nil {
 		return nil
@@ -80,7 +86,7 @@ func newStoreDriver(p *process, o *persist.Options) *storeDriver {
 	return d
 }
 
-// start is called when the store is open.
+// start must be called once the store is open.
 func (d *storeDriver) start() {
 	if d == nil {
 		return
@@ -105,10 +111,10 @@ func (d *storeDriver) start() {
 	})
 }
 
-// found makes durable that the node has its first shards.
+// bootstrap makes the node's initial shards durable.
 func (d *storeDriver) bootstrap() {
 	if d != nil {
-		_ = d.p.store.Sync() // no disk fails outside a job
+		_ = d.p.store.Sync() // Disks fail only inside jobs.
 		d.p.release()
 	}
 }
@@ -121,7 +127,7 @@ func (d *storeDriver) job(f func()) func() {
 	return func() { d.spawn(f) }
 }
 
-// Stir implements persist.Driver.
+// Wake implements persist.Driver.
 func (d *storeDriver) Wake() {
 	if d.woken = true; !d.maintaining {
 		d.maintaining = true
@@ -129,7 +135,7 @@ func (d *storeDriver) Wake() {
 	}
 }
 
-// tend does what the store's goroutine does when it wakes.
+// maintain does what the store's background goroutine does when it wakes.
 func (d *storeDriver) maintain() {
 	for d.woken && d.ctx.Err() == nil {
 		due := d.due
@@ -139,7 +145,7 @@ func (d *storeDriver) maintain() {
 	d.maintaining = false
 }
 
-// tick begins checkpoints when they are due, and faults.
+// tick injects disk faults and starts checkpoints when they are due.
 func (d *storeDriver) tick() {
 	p, w := d.p, d.p.w
 	if w.chance(d.faults.Full) {
@@ -152,7 +158,7 @@ func (d *storeDriver) tick() {
 	if !d.refusesWrites() || !p.joined() {
 		d.lastHealthy = w.now
 	} else if w.now > max(d.lastHealthy, p.node.pausedUntil)+storeRecoveryLimit {
-		w.fail("node %d refuses writes, and its disk has been well for long: %+v", p.number, p.store.Stats())
+		w.fail("node %d still rejects writes long after its last disk fault: %+v", p.number, p.store.Stats())
 	}
 	switch {
 	case d.saving || !p.joined():
@@ -166,33 +172,33 @@ func (d *storeDriver) tick() {
 	}
 }
 
-// troubled tells whether the store refuses writes.
+// refusesWrites reports whether the store is rejecting writes.
 func (d *storeDriver) refusesWrites() bool { return d != nil && d.p.store.Full() }
 
-// round makes checkpoints of all shards.
+// checkpointAll writes checkpoints of all shards.
 func (d *storeDriver) checkpointAll() {
 	p := d.p
 	var all []*shard.Handle
 	for i := range p.shards {
 		all = append(all, d.handle(i))
 	}
-	p.w.trace("node %d begins checkpoints at %d", p.number, p.last())
+	p.w.trace("node %d starts checkpoints at %d", p.number, p.last())
 	d.saving = true
 	err := p.store.Checkpoint(d.ctx, all, nil)
-	p.w.trace("node %d ends checkpoints at %d: %v", p.number, p.last(), err)
+	p.w.trace("node %d finishes checkpoints at %d: %v", p.number, p.last(), err)
 	if d.saving = false; err == nil {
 		p.w.Stats.Rounds++
 	}
 }
 
-// secure notes that a shard has opened with data that the log does not have.
+// markUncheckpointed records that a shard has opened with data that is not in the log.
 func (d *storeDriver) markUncheckpointed(index int) {
 	if d != nil {
 		d.uncheckpointed = append(d.uncheckpointed, index)
 	}
 }
 
-// secureSome makes checkpoints of these.
+// checkpointPromoted writes checkpoints of the shards that markUncheckpointed has recorded.
 func (d *storeDriver) checkpointPromoted() {
 	var some []*shard.Handle
 	for _, i := range d.uncheckpointed {
@@ -206,7 +212,7 @@ func (d *storeDriver) checkpointPromoted() {
 	d.saving = false
 }
 
-// step is called before a job changes the disk. Time passes, in which the process may crash.
+// step is called before a job modifies the disk. It lets time pass, during which the process may crash.
 func (d *storeDriver) step() {
 	if d.running == nil {
 		return
@@ -225,7 +231,8 @@ func (d *storeDriver) step() {
 	d.wait(w.delay())
 }
 
-// crash leaves on the disk what the end of the process does, and returns where its log ends. That must not be before safe.
+// crash leaves the disk as the death of the process would, and returns the end of the recovered log. That must not be
+// before the commit position, safe.
 func (d *storeDriver) crash(safe uint64) (end uint64) {
 	if d == nil {
 		return safe
@@ -235,7 +242,7 @@ func (d *storeDriver) crash(safe uint64) (end uint64) {
 		w.Stats.Interrupted++
 	}
 	if w.chance(d.faults.Power) {
-		w.trace("node %d loses its power", n.number)
+		w.trace("node %d loses power", n.number)
 		w.Stats.PowerLosses++
 		n.disk = d.powerLossImage()
 	}

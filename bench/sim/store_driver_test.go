@@ -6,25 +6,26 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// driveKinds are the worlds whose stores sync and make checkpoints.
+// checkpointKinds are the worlds whose stores sync and write checkpoints.
 var checkpointKinds = []worldKind{
-	{"checkpoints", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Torn Digests Flips Revived Moved Pauses Cuts Panics",
+	{"checkpoints", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
 		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
-	{"always", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Outages Torn Digests Flips Revived Moved",
+	{"always", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs PowerLosses Torn Digests Flips Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
-	{"failing syncs", 6, "Rounds FailedSyncs Rewritten Outages Digests Revived Moved",
+	{"failing syncs", 6, "Rounds FailedSyncs Rewritten PowerLosses Digests Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.01, Move: 0.02, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Fail: 0.005, Power: 0.6}, func(*Options) {})},
-	{"lost disks", 6, "Rounds Secured Takeovers NoRoom SlowSyncs Digests Fills Revived Moved",
+	{"lost disks", 6, "Rounds PromotedCheckpoints Failovers DiskFull SlowSyncs Digests FullSyncs Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
-	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
+	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Truncations Discarded SlowSyncs Torn Digests",
 		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
 
-// count returns how many seeds of a kind are run. Those with checkpoints, and memberKinds, take longer, so there are fewer unless more are asked for.
+// count returns how many seeds of a kind to run. Kinds with checkpoints and memberKinds are slower, so they get fewer
+// by default.
 func (k *worldKind) count() int {
 	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
 	if *seeds == minCoverageSeeds && (members || k.make(0).Faults.Disk != nil) {
@@ -33,8 +34,8 @@ func (k *worldKind) count() int {
 	return *seeds
 }
 
-// firstSeed returns the first seed of a kind. Only one in twelve worlds of "three behind" meets LateHolders, and none
-// of the first 25 does, so its default sample starts later.
+// firstSeed returns the first seed of a kind. Only one in twelve worlds of "three behind" exercises LateSurvivors, and
+// none of the first 25 does, so its default sample starts later.
 func (k *worldKind) firstSeed() uint64 {
 	if *first == 1 && *seeds == minCoverageSeeds && k.name == "three behind" {
 		return 101

@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// groupMost is how long a loop's calls wait for company at most, in milliseconds: clients
-// are few here, and would be alone otherwise.
+// maxBatchDelay is the longest time that calls wait for others to join their batch, in milliseconds. The simulation has
+// so few clients that batches would not form otherwise.
 const maxBatchDelay = 50
 
-// submit begins the saga of a call, as a gateway does: on its event loop if it will not keep
-// that for long.
+// submit starts the saga of a call as a gateway does. A saga that cannot block the event loop for long usually runs on
+// it.
 func (p *process) submit(o *op, call *saga.Call) {
 	call.Post = func(f func()) { p.after(p.w.delay(), f) }
 	if call.Block != nil || !p.env.LoopSafe(call) || p.w.rng.IntN(3) == 0 {
@@ -33,7 +33,7 @@ func (p *process) submit(o *op, call *saga.Call) {
 	}
 }
 
-// group is the end of a turn of the loop.
+// flushBatches starts the batches that are ready, as the end of an event loop iteration does.
 func (p *process) flushBatches() {
 	if !p.serving() {
 		p.batcher.Reject(errFenced)
@@ -44,7 +44,7 @@ func (p *process) flushBatches() {
 	}
 }
 
-// replied is the reply to a call, or that its client waits.
+// replied delivers the reply to a call, or the notification that its client is blocked, through the output gate.
 func (p *process) replied(o *op, text string) {
 	if p.dead {
 		return
@@ -58,7 +58,7 @@ func (p *process) replied(o *op, text string) {
 		case o.batch != nil:
 			o.batch.replied = true
 		case o.point == nil && !o.waits:
-			p.w.recordEffect(o).definite = true // it needed no shard
+			p.w.recordEffect(o).definite = true // The call needed no shard.
 		}
 		if o.unknown && o.batch != nil {
 			o.batch.unknown = true
@@ -68,8 +68,8 @@ func (p *process) replied(o *op, text string) {
 	}})
 }
 
-// ran notes that a saga has run a task. Once the last one has run, all its locks are there
-// together: this is the moment of the call, if it takes effect.
+// noteTask records that a saga has run a task. When its last task runs, the saga holds all of its locks, so that is the
+// call's linearization point if it takes effect.
 func (w *World) noteTask(p *process, t *engine.Task) {
 	o, attempt := w.calls[t.Saga], t.Attempt
 	if o == nil || attempt < o.attempt || o.point != nil && o.point.definite {
@@ -91,13 +91,13 @@ func (w *World) noteTask(p *process, t *engine.Task) {
 	m.wrote, m.localShards, m.shards = wrote, own, ran
 }
 
-// committed notes that a saga commits at a shard.
+// noteCommit records that a saga commits on a shard.
 func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 	if o := w.calls[id]; o != nil && o.attempt == attempt && o.point != nil && !o.point.definite {
 		o.point.definite = true
 		w.Stats.Commits++
 		w.postponeUntilLoss(o)
-		// A process has aborted it, and was lost before its log said so. Reads there may have come first.
+		// A process aborted the saga and died before logging the abort. Reads on that process may have come first.
 		if m := o.point; m.wrote && m.abortedBy != nil && (m.abortedBy.dead || m.abortedBy.superseded) {
 			w.retractEffect(o)
 			o.point, w.history = m, append(w.history, m)
@@ -105,7 +105,7 @@ func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 	}
 }
 
-// sent counts orders that cross the network.
+// countRequest updates the statistics for a request that crosses the network.
 func (w *World) countRequest(o *engine.SagaRequest) {
 	switch s := &w.Stats; o.Kind {
 	case engine.RequestRun:

@@ -10,58 +10,61 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// In whole worlds a planned stop has the product's entries and controller, its seals, and its standbys, out of which shards are handed over and
-// which go on with what a node has given away. The steps between these follow gateway/rest.go and partner/give.go. The next process has no disk,
-// so it is filled before it gets its shards back. For the same reason no other node crashes meanwhile: lent shards have no copy.
+// With the real catalog, a graceful restart uses the production catalog entries, controller, seals and standbys. The
+// new primary takes its shards from its standby, and the old primary keeps their data as the start of a replica. The
+// steps in between are modelled on the production switchover. The restarted process has no disk, so it needs a full
+// sync before it gets its shards back. For the same reason no other node crashes in the meantime, because the shards
+// that were switched over have no replica.
 
 const (
-	// restPatience is how long a node tries to lend its shards.
+	// restartTimeout is how many milliseconds a stopping node keeps trying to switch its shards over.
 	restartTimeout = 10000
-	// replaceAfter is for how many seconds a node that rests is waited for: some come later.
+	// replaceAfter is how many seconds the cluster waits for a restarting node. Some nodes return later than that.
 	replaceAfter = "2"
-	// mishaps is how often something befalls one of the two nodes of an exchange, within mishapMost milliseconds.
+	// switchoverFaultRate is the probability that one of the two nodes of a switchover fails, within
+	// maxSwitchoverFaultDelay milliseconds.
 	switchoverFaultRate, maxSwitchoverFaultDelay = 0.2, 150
 )
 
-// lending is a process's part in planned stops.
+// switchoverState is the part of a process's state that concerns graceful restarts.
 type switchoverState struct {
-	stoppingSince int64                // 0: it is not to end
-	nextProposal  int64                // when it may propose that again
-	faultInjected bool                 // something has befallen an exchange of its own
-	switchover    *switchover          // nil: no exchange is under way
-	received      map[int]replay.Shard // that it was handed, until they open
-	handedOver    map[int]replay.Shard // what it had of shards that it has handed over
+	stoppingSince int64                // when the process was told to stop, or 0
+	nextProposal  int64                // when it may repeat its restart proposal
+	faultInjected bool                 // One of its switchovers has already been hit by a fault.
+	switchover    *switchover          // nil unless a switchover is in progress
+	received      map[int]replay.Shard // shards received in a switchover, until they open
+	handedOver    map[int]replay.Shard // the data of shards that it has switched over
 }
 
-// gift is an exchange of roles, at the process that gives.
+// switchover is the state of a switchover on the old primary.
 type switchover struct {
 	to             *replicaSender
 	shards         []topology.StoredShard
 	temporary      bool
 	step           int
-	until          int64  // when the step is given up, or repeated
-	commitPosition uint64 // the position up to which the log must be safe
-	decidedEpoch   uint64 // the catalog's epoch at which the outcome is certain, 0: not known
+	until          int64  // when the current step times out or is retried
+	commitPosition uint64 // the position up to which the log must be committed
+	decidedEpoch   uint64 // the catalog epoch at which the outcome is certain, or 0 if not yet known
 }
 
-// The steps of a gift.
+// The steps of a switchover.
 const (
 	sealing = iota
 	querying
 	agreed
 	proposing
-	cancelling // after a refusal
+	cancelling // after a proposal was rejected or timed out
 )
 
-// beginRest tells a node to end.
+// beginGracefulRestart tells a random node to stop.
 func (w *World) beginGracefulRestart() {
 	if n := w.randomNode(); n.mayFail() {
-		w.trace("node %d is to rest", n.number)
+		w.trace("node %d begins a graceful restart", n.number)
 		n.p.stoppingSince = w.now
 	}
 }
 
-// tendRest is the tick of a process's planned stop, and of its exchange.
+// tickGracefulRestart advances the process's graceful restart and its switchover.
 func (p *process) tickGracefulRestart() {
 	w, c, d := p.w, p.w.control.catalog, p.env.Topology.Load()
 	own, over := shardsHeldFor(d, 0), w.now-p.stoppingSince > restartTimeout
@@ -90,14 +93,16 @@ func (p *process) tickGracefulRestart() {
 	}
 }
 
-// spare tells whether a process may end, as copies have all that it has which nobody is about to drop, or to call down.
+// mayStop reports whether the process can exit without losing data: its data is on in-sync replicas, and none of them
+// is about to be removed or declared down.
 func (p *process) mayStop() bool {
 	return p.w.control.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
 		return o.gatesOutput && (!o.inSync || o.unresponsive() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseDuration/2))
 	})
 }
 
-// lentBy returns the shards that a member has lent to this node; 0: this node's own.
+// shardsHeldFor returns the shards that this node serves on behalf of the given preferred primary. If that is 0, it
+// returns the node's own shards.
 func shardsHeldFor(d *topology.Topology, preferred topology.MemberNumber) (all []topology.StoredShard) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary == preferred {
@@ -107,7 +112,8 @@ func shardsHeldFor(d *topology.Topology, preferred topology.MemberNumber) (all [
 	return all
 }
 
-// tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
+// updatePreferredPrimaries starts replicating to restarted members whose shards this process serves, unless they are
+// regular replicas, and stops when that is no longer needed.
 func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
 	d := p.env.Topology.Load()
 	for _, m := range d.Members {
@@ -123,12 +129,13 @@ func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
 	}
 }
 
-// gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
+// shouldReplicate reports whether the replica should receive a shard. An under-replicated shard that is held for a
+// preferred primary goes only to that member, and a switchBackOnly replica receives no other shards.
 func (o *replicaSender) shouldReplicate(a *topology.Assignment) bool {
 	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !o.switchBackOnly
 }
 
-// giveBack gives shards back to a member that has lent them, once it has copies of them.
+// switchBack returns shards to their preferred primary once it holds replicas of them.
 func (p *process) switchBack() {
 	d := p.env.Topology.Load()
 	for _, o := range p.senders {
@@ -140,15 +147,15 @@ func (p *process) switchBack() {
 	}
 }
 
-// has tells whether these epochs are those of the shards.
+// hasEpochs reports whether epochs matches the epoch of each of the shards.
 func hasEpochs(epochs map[int]uint64, shards []topology.StoredShard) bool {
 	return !slices.ContainsFunc(shards, func(k topology.StoredShard) bool { return epochs[k.Shard] != k.Epoch })
 }
 
-// give begins an exchange of roles.
+// startSwitchover starts switching the shards over to the replica.
 func (o *replicaSender) startSwitchover(shards []topology.StoredShard, temporary bool) {
 	p, w := o.p, o.p.w
-	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
+	w.trace("node %d starts a switchover of %v to node %d", p.number, shards, o.at.Member)
 	p.switchover = &switchover{to: o, shards: shards, temporary: temporary, until: w.now + switchoverTimeout}
 	p.switchover.each(p, engine.SealForHandoff.Seal)
 	if p.faultInjected || !w.chance(switchoverFaultRate) {
@@ -168,7 +175,7 @@ func (o *replicaSender) startSwitchover(shards []topology.StoredShard, temporary
 	})
 }
 
-// each has the shards do something.
+// each runs f on every shard of the switchover.
 func (g *switchover) each(p *process, f func(*engine.Engine)) {
 	for _, k := range g.shards {
 		s := p.shard(k.Shard)
@@ -176,7 +183,7 @@ func (g *switchover) each(p *process, f func(*engine.Engine)) {
 	}
 }
 
-// tick does the next step of the exchange.
+// tick performs the next step of the switchover.
 func (g *switchover) tick(p *process) {
 	w, c, d := p.w, p.w.control.catalog, p.env.Topology.Load()
 	moved := func(k topology.StoredShard) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
@@ -201,7 +208,8 @@ func (g *switchover) tick(p *process) {
 		g.step, g.until = proposing, 0
 		p.stallReplicas(maxSwitchoverStall)
 		g.tick(p)
-	case g.step == proposing && w.now >= g.until && g.until != 0: // the outcome is unknown, or it was refused
+	case g.step == proposing && w.now >= g.until && g.until != 0:
+		// The proposal was rejected or its outcome is unknown.
 		g.step = cancelling
 		g.to.broken = true
 	case g.step == proposing && g.until == 0:
@@ -211,10 +219,10 @@ func (g *switchover) tick(p *process) {
 			case r.Refused == catalog.Accepted:
 				g.decidedEpoch, g.until = r.Epoch, w.now+forever
 			case r.Refused == catalog.StaleEpoch && g.step == proposing && g.decidedEpoch == 0:
-				g.until = 0 // once more
+				g.until = 0 // Propose again.
 			}
 		})
-	case g.step == cancelling && w.now >= g.until: // after this entry a late one has no effect
+	case g.step == cancelling && w.now >= g.until: // After this entry, a delayed switchover entry has no effect.
 		g.until = w.now + reproposeAfter
 		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), g.to.incarnation(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
@@ -224,7 +232,8 @@ func (g *switchover) tick(p *process) {
 	}
 }
 
-// exchanged closes the shards that a process has handed over by a new directory, and keeps their data. It takes those that it was handed out of its copies.
+// applySwitchovers handles the switchovers in a new topology. It closes outgoing shards but keeps their data, and
+// detaches incoming shards from their replicas.
 func (p *process) applySwitchovers(before, d *topology.Topology) {
 	for i, a := range d.Assignments {
 		switch {
@@ -255,7 +264,7 @@ func (p *process) applySwitchovers(before, d *topology.Topology) {
 	}
 }
 
-// keep puts a shard's data in the place of what was there.
+// replaceShard stores a shard's data in the map and frees the data that was there before.
 func replaceShard(in *map[int]replay.Shard, n int, s replay.Shard) {
 	if *in == nil {
 		*in = map[int]replay.Shard{}
@@ -266,7 +275,8 @@ func replaceShard(in *map[int]replay.Shard, n int, s replay.Shard) {
 	(*in)[n] = s
 }
 
-// former is that of replay.Replay, but does not wait for the directory.
+// formerData returns the PromotedData hook for a replay.Replay. Unlike the production hook, it does not wait for the
+// topology.
 func (l *switchoverState) formerData(w *World) func(int, uint64) *keyspace.Keyspace {
 	return func(n int, epoch uint64) *keyspace.Keyspace {
 		was := l.handedOver[n]
@@ -279,16 +289,17 @@ func (l *switchoverState) formerData(w *World) func(int, uint64) *keyspace.Keysp
 	}
 }
 
-// free frees the data that nobody has taken.
+// free frees the shard data that was never claimed.
 func (l *switchoverState) free() {
 	for _, all := range []*map[int]replay.Shard{&l.received, &l.handedOver} {
-		for n := range *all { // the order has no effect
+		for n := range *all { // Iteration order does not matter.
 			replaceShard(all, n, replay.Shard{})
 		}
 	}
 }
 
-// awaits tells whether a process has been handed shards by another one, and has not followed that yet.
+// switchoverPending reports whether the catalog has switched shards over from the process from to p, and p has not
+// applied that yet.
 func switchoverPending(p, from *process) bool {
 	known := p.env.Topology.Load().Assignments
 	for i, a := range p.w.control.topo.Assignments {
@@ -299,12 +310,12 @@ func switchoverPending(p, from *process) bool {
 	return false
 }
 
-// takeGift opens a shard with what was taken out of the copy of the process that has handed it over.
+// openAfterSwitchover opens the shard with the data that was detached from the replica of its previous primary.
 func (s *shardNode) openAfterSwitchover(assigned *topology.Assignment) bool {
 	p := s.p
 	got := p.received[s.index]
 	if got.KS == nil || got.Epoch != assigned.Epoch-1 {
-		p.w.fail("shard %d is handed over for the epoch %d, and the copy has it under %d", s.index, assigned.Epoch, got.Epoch)
+		p.w.fail("shard %d was switched over at epoch %d, but the replica is at epoch %d", s.index, assigned.Epoch, got.Epoch)
 		return false
 	}
 	if delete(p.received, s.index); assigned.PreferredPrimary != 0 {

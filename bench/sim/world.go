@@ -11,210 +11,219 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Faults are how often things go wrong.
+// Faults sets how often each kind of fault occurs.
 type Faults struct {
-	Drop, Duplicate, Slow float64 // of a message, each as its probability
-	Panic                 float64 // of a coordinator, at a message that it takes or sends
-	Stall                 float64 // of a shard, at a tick
-	Lag                   float64 // of a directory on its way to a node, up to 2 s
-	// What befalls nodes, each as the probability in a faultTick: a cut of links that
-	// heals, a pause of a whole process, its crash, a move of a shard, a planned stop.
+	Drop, Duplicate, Slow float64 // probabilities per message
+	Panic                 float64 // probability that a coordinator panics, per message received or sent
+	Stall                 float64 // probability that a shard stalls, per tick
+	Lag                   float64 // probability that a topology is delayed by up to 2 s
+	// Probabilities per faultTick of a temporary link cut, a process pause, a process crash, a shard move and a
+	// graceful restart.
 	Cut, Pause, Crash, Move, GracefulRestart float64
-	Skew                                     int64 // how far clocks are off at most, milliseconds
-	// SetBack makes the clock of a node whose process starts again show what it did at the
-	// start before.
+	Skew                                     int64 // the largest clock offset, in milliseconds
+	// SetBack resets a node's clock at each restart to the time that it showed at the previous start.
 	SetBack bool
 	MachineFaults
 	MemberFaults
 }
 
-// Members are faults of whole worlds with copies, each as the probability in a faultTick.
+// MemberFaults are the faults of worlds with the real catalog and replication. The numbers are probabilities per
+// faultTick.
 type MemberFaults struct {
-	// Second: a node fails, and another one soon after it (second.go). Each shard has three copies then.
+	// DoubleFailure makes one node fail and another soon afterward. It raises the replication factor to 3.
 	DoubleFailure float64
-	// Twin: a member is started anew while its old process lives (twin.go). Also in whole worlds with disks.
+	// DuplicateProcess restarts a member while its old process is still alive. It also works with disks instead of
+	// replication.
 	DuplicateProcess float64
-	// Jump: a wall clock is set. Freeze: a machine is stopped with all of its clocks (clocks.go). Jump is for any world.
+	// ClockJump makes a wall clock jump, and works in any world. Freeze stops a machine along with all of its clocks.
 	ClockJump, Freeze float64
-	// Full: a node has no room for copies for a while. It gets none, and may lose those that it has.
+	// OutOfMemory leaves a node temporarily without memory for replicas. It gets no new replicas and may lose existing
+	// ones.
 	OutOfMemory float64
-	// Behind: a node is slow for a while to carry out what it gets for its copies (behind.go).
+	// ApplyLag makes a node temporarily slow to apply what its replicas receive.
 	ApplyLag float64
-	// Closing makes a process that hears of its own takeover close its shards. Else it keeps them open until it ends.
+	// CloseOnFailover makes a process close its shards when it learns that it has been failed over. Otherwise it keeps
+	// them open until it exits.
 	CloseOnFailover bool
-	// Tight gives connections limits of held output that are reached all the time (outlet.go). Also in worlds with disks.
+	// TightLimits gives connections limits on held output that are reached constantly. It also works in worlds with
+	// disks.
 	TightLimits bool
 }
 
-// Options make a World.
+// Options configures a World.
 type Options struct {
 	Setup   *Setup
 	Seed    uint64
 	Nodes   int
 	Clients int
-	Calls   int   // of each client
-	Think   int64 // at most, between two calls, milliseconds
+	Calls   int   // per client
+	Think   int64 // the longest pause between two calls, in milliseconds
 	Faults  Faults
-	// Disks: nodes keep their data on disks, and any number of them may crash.
+	// Disks makes nodes keep their data on disk. Any number of them may then crash at once.
 	Disks bool
-	// Copies: each node has a partner with all of its log, and one node fails at a time.
+	// Replicated gives each node a replica of its whole log. Only one node fails at a time.
 	Replicated bool
-	// Whole: the catalog is the product's and its leader fails (catalog.go), and copies are made over links (partner.go).
+	// RealCatalog runs the production catalog, whose leader may fail, and replicates over simulated links.
 	RealCatalog bool
-	// Brief makes most calls on keys that end after a while.
+	// ExpiringKeys makes most calls use keys with a TTL.
 	ExpiringKeys bool
-	// Slices makes commands that handle more than one element go on in slices of two.
+	// Slices makes commands that handle more than one element proceed in slices of two.
 	Slices bool
 	FaultPoint
-	// Patience is how long any client may wait for a reply, in milliseconds, while its
-	// node runs. 0: patience.
+	// ReplyTimeout is how many milliseconds a client may wait for a reply while its node is running. Zero means
+	// defaultReplyTimeout.
 	ReplyTimeout int64
-	// Trace, if not nil, is told what happens.
+	// Trace, if not nil, receives a line for each event.
 	Trace func(line string)
 }
 
-// Arrow is the one place where something goes wrong.
+// FaultPoint injects a single fault at a specific message.
 type FaultPoint struct {
-	// CrashAt, if not 0, makes the coordinator crash, or with CrashNode the node of
-	// it, that takes or sends the message of this number, counted from 1.
+	// CrashAt, if not 0, crashes the coordinator that receives or sends the message with this number, counting from 1.
+	// With CrashNode, it crashes the coordinator's node.
 	CrashAt   int
 	CrashNode bool
-	CrashAll  bool  // with CrashNode: all nodes at the same time
-	DownFor   int64 // how long the node is down then, milliseconds
-	// CutAt cuts the link of the message of this number that crosses the network, in
-	// both directions, for linkTime.
+	CrashAll  bool  // with CrashNode, crashes all nodes at once
+	DownFor   int64 // how long the node stays down, in milliseconds
+	// CutAt, if not 0, cuts the link that carries the inter-node message with this number, in both directions, for
+	// shortCutTime.
 	CutAt int
-	// Lasting makes that cut last for longer than anybody may wait. No node suspects another, as a third one reaches both.
+	// LastingCut makes that cut last longer than any client may wait. Neither node suspects the other, because a third
+	// node reaches both.
 	LastingCut bool
 }
 
 // Times in milliseconds.
 const (
 	startTime       = 1_700_000_000_000
-	maxFastDelay    = 4   // of a message that is not slow
-	maxSlowDelay    = 400 // longer than it takes to be sent again
-	maxStall        = 300 // of a shard
-	coordinatorTick = 100 // of coordinators
-	shardTick       = 100 // of shards
+	maxFastDelay    = 4   // for a message that is not slow
+	maxSlowDelay    = 400 // longer than the retransmission interval
+	maxStall        = 300
+	coordinatorTick = 100
+	shardTick       = 100
 	faultTick       = 100
 	maxCut          = 6000
-	shortCutTime    = 1500   // of the link that Options.CutAt cuts
-	lastingCutTime  = 40_000 // the same, if it is Lasting
+	shortCutTime    = 1500   // duration of the cut that Options.CutAt triggers
+	lastingCutTime  = 40_000 // the same with LastingCut
 	maxPause        = 10000
-	maxDowntime     = 5000 // between a crash and the next start of the process
-	// convalescence is how long after a node was in trouble no other gets into any.
+	maxDowntime     = 5000 // between a crash and the restart
+	// recoveryTime is how long other nodes are spared from faults after one node was unhealthy.
 	recoveryTime = 4000
-	// settleLimit is how long what is left may take to end once nothing goes wrong
-	// any more and all nodes know of each other.
+	// settleLimit is how long outstanding work may take to finish once faults have stopped and the nodes have
+	// converged.
 	settleLimit = 5000
-	// forgetLimit is how long decisions may be kept that were kept for a node which was
-	// down, and which nobody needs any more: their reminders have become rare.
+	// forgetLimit is how long outcomes that were retained for a down node may linger once they are no longer needed. It
+	// is long because their reminders have become infrequent by then.
 	forgetLimit = 80e3
-	// healLimit is how long it may take in a whole world, once nothing goes wrong any more, until all shards are open and have their copies.
+	// healLimit is how long a world with the real catalog may take, after faults have stopped, until all shards are
+	// open and fully replicated.
 	healLimit = 10e3
-	// patience is how long any client may wait for a reply, faults or not.
+	// defaultReplyTimeout is how long a client may wait for a reply, with or without faults.
 	defaultReplyTimeout = 60e3
-	// lifetime bounds a world.
+	// lifetime bounds the duration of a run.
 	lifetime = 3600e3
 )
 
-// World is one run.
+// World is one simulation run.
 type World struct {
 	schedule
 	o       Options
 	net     network
 	control controlPlane
-	nodes   []*node // by number, from 1 on
+	nodes   []*node // by member number, starting at 1
 	clients []*client
-	done    int // clients that have ended
+	done    int // the number of clients that have finished
 
 	history     []*historyEntry
-	running     *historyEntry // of the command that runs just now, nil: none does
+	running     *historyEntry // the entry of the command that is executing, or nil
 	calls       map[engine.SagaID]*op
-	lastEpoch   []uint64     // by shard: the epoch under which it was opened last
+	lastEpoch   []uint64     // the epoch at which each shard was last opened
 	clockBounds []clockBound // by shard
-	ledger      *ledger      // nil: there are no blackouts
+	ledger      *ledger      // nil in worlds without blackouts
 	errs        []string
 
-	values       int // values that tell writes apart
+	values       int // unique values handed out so far
 	crashPoints  int
 	peerMessages int
 
-	faultsStopped bool  // nothing goes wrong any more
-	awakeAt       int64 // from when on no node is paused either
-	convergedAt   int64 // since when all nodes know of each other, 0: not yet
-	lastUnblocked int64 // when last nothing was left that others have to wait for
-	settledAt     int64 // when nothing of any saga was left, 0: not yet
+	faultsStopped bool
+	awakeAt       int64 // when the last pause ends after faults have stopped
+	convergedAt   int64 // when the nodes converged, or 0
+	lastUnblocked int64 // the last time that nothing was left that could block others
+	settledAt     int64 // when no trace of any saga was left, or 0
 
-	// Stats tell what the run has met.
+	// Stats counts the situations that the run has exercised.
 	Stats Stats
 }
 
-// Stats count what runs have met.
+// Stats counts the situations that runs have exercised.
 type Stats struct {
 	FaultStats
 	DurabilityStats
-	// What nodes have made of them.
+	// How the cluster reacted to faults.
 	Downs, Ups, Moves, Moved, Refused, Fenced int
-	// Sagas. Asks are questions of participants that did not hear from the coordinator.
+	// Saga activity. VoteRequests are sent by participants that have lost contact with their coordinator.
 	Messages, Wounds, Retries, Confirms, Commits, VoteRequests, Blocked, Handoffs int
-	// Groups of several calls, those that were undone and done call by call, and those whose
-	// members were told that it is unknown. Keys whose time has come, keys that sagas began
-	// to share, and sagas that waited to have one alone whose time had come.
+	// Batches of several calls, batched calls whose outcome was unknown, expired keys, keys whose locks became shared,
+	// and sagas that waited for an exclusive lock on an expired key.
 	Batches, UnknownBatched, Expired, SharedLocks, ExpiryUpgrades int
-	// Orders to prepare that have what a script has done in its workspace.
+	// Prepare requests that carry the writes of a script's workspace.
 	Workspaces int
-	// Calls, and replies that say that the outcome is unknown, or that nothing was done.
+	// Calls, replies with an unknown outcome, and replies that said that the call had no effect.
 	Ops, Unknown, Failed int
 }
 
-// Troubles count faults. OneWay are cuts that leave the other direction, Late are directories that
-// came late, Skewed are nodes whose clocks are off.
+// FaultStats counts injected faults. OneWay counts cuts in a single direction, Late counts delayed topologies, and
+// Skewed counts nodes with clock skew.
 type FaultStats struct {
 	Dropped, Duplicated, Slowed, Stalls, Cuts, OneWay, Pauses, Crashes, Restarts, Panics, Late, Skewed int
 	MembershipStats
 	BackpressureStats
 }
 
-// Pressure counts inputs of clients and of streams that were not read at once; of those, for which limit; and commands that were not forwarded for a full stream.
+// BackpressureStats counts the client and peer inputs that were not read immediately, the limit that held each of them
+// back, and the commands that were not forwarded because a peer connection was full.
 type BackpressureStats struct{ ClientsStopped, PeersStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
 
-// Membership counts what befalls the members of whole worlds.
+// MembershipStats counts what happened to members in worlds with the real catalog.
 type MembershipStats struct {
-	// Links to partners that have broken. Second failures, and those of heirs and of the catalog's leaders. Copies that got the end of a log from another
-	// one. Logs that a holder has taken over within its copy of their heir, and by themselves, as the heir had not shared them.
+	// Broken replication links; second failures, and those of promoted nodes and of leaders; replicas that received the
+	// tail of a log from another replica; and logs that a surviving replica recovered, either merged into its replica
+	// of the promoted node (Held) or separately because that node had not shared them (Unshared).
 	BrokenLinks, SecondFailures, PromotedFailures, LeaderFailures, Extended, Held, Unshared int
-	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
-	// lived when the catalog put another one in their place.
+	// Members restarted while their old process was alive, joining processes that had led for longer than a lease, and
+	// processes that were still alive when the catalog replaced them.
 	DuplicateProcesses, Outlasted, Outlived int
-	// Processes that have closed their shards as they were taken over.
+	// Processes that closed their shards because they had been failed over.
 	SteppedDown int
 	ResourceStats
 	MaintenanceStats
 	ApplyLagStats
 }
 
-// Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
-// The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
+// ApplyLagStats counts frames and queries that a replica applied late, how often a replica stopped reading its link,
+// and replicas that were removed for lagging or for responding too late during a failover. The Late fields count what
+// had to wait for a replica to catch up: responses to its primary, promotions, surviving replicas that were queried,
+// and switchovers.
 type ApplyLagStats struct{ Queued, ReadsPaused, TooSlow, LateResponses, LatePromotions, LateSurvivors, LateSwitchovers int }
 
-// Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
-// begun for lack of room, and those that were given up for that.
+// ResourceStats counts clock jumps, freezes, stale reads served by a frozen node, and full syncs that were refused and
+// replicas that were removed for lack of memory.
 type ResourceStats struct{ Jumps, Freezes, Stale, SyncsRefused, ReplicasEvicted int }
 
 // Changes count what planned stops meet in whole worlds.
 type MaintenanceStats struct {
-	// Failures during an exchange of roles, exchanges that were called off after their proposal, copies that began with what their node had handed
-	// over, and rests that were ended without a next process.
+	// Faults during a switchover, switchovers cancelled after their proposal, replicas that started from the data that
+	// their node had switched over, and graceful restarts that ended without a new process.
 	SwitchoverFaults, SwitchoversCancelled, Adopted, RestartsAbandoned int
 }
 
-// Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
-// that nobody has heard of. Takeovers are those of a process by its partner. Lent and Returned are shards of planned stops.
+// DurabilityStats counts recovered prepared sagas, unacknowledged calls whose changes were never written, failovers,
+// and the shards that were switched over and back for graceful restarts.
 type DurabilityStats struct {
 	Recovered, Discarded, Failovers, SwitchedOver, SwitchedBack int
-	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
-	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
+	// With the real catalog: leader elections, full syncs of shards, slots compared with a replica, replicas added to
+	// and removed from in-sync sets, blackouts, and returns to a recovery point.
 	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Truncations int
 	StoreStats
 }
@@ -231,7 +240,7 @@ func add(into, from reflect.Value) {
 	}
 }
 
-// NewWorld prepares a run.
+// NewWorld returns a world that is ready to run.
 func NewWorld(o Options) *World {
 	w := &World{
 		schedule: schedule{rng: rand.New(rand.NewPCG(o.Seed, 0)), now: startTime},
@@ -270,10 +279,10 @@ func (w *World) skew() int64 {
 	return w.between(-w.o.Faults.Skew, w.o.Faults.Skew)
 }
 
-// Run runs the world to its end and returns what is wrong with it.
+// Run runs the simulation to its end and returns the violations that it found.
 func (w *World) Run() (errs []string) {
 	defer func() {
-		w.close() // which finds copies that differ
+		w.close() // Closing also detects diverged replicas.
 		errs = w.errs
 	}()
 	w.every(faultTick, w.injectFaults)
@@ -295,12 +304,12 @@ func (w *World) Run() (errs []string) {
 	return w.errs
 }
 
-// ended tells that the run is over: all clients have made their calls, nothing goes
-// wrong any more, and what was left has ended, or has not in good time.
+// ended reports whether the run is over: all clients have made their calls, faults have stopped, and all outstanding
+// work has finished. It fails the run if that takes too long.
 func (w *World) ended() bool {
 	if w.done < len(w.clients) {
 		if w.now > startTime+lifetime {
-			w.reportStuck("for ever")
+			w.reportStuck("forever")
 		}
 		return false
 	}
@@ -312,23 +321,23 @@ func (w *World) ended() bool {
 	}
 	switch {
 	case w.o.RealCatalog && w.now > w.awakeAt+healLimit && !w.healed():
-		w.fail("not all shards are open and have their copies: %+v", w.control.topo)
+		w.fail("not all shards are open and fully replicated: %+v", w.control.topo)
 	case w.convergedAt == 0:
 		if w.now > startTime+2*lifetime {
-			w.fail("the nodes do not come to know of each other")
+			w.fail("the nodes do not converge")
 		}
 	case w.settled():
 		if w.settledAt == 0 {
 			w.settledAt = w.now
 		}
-		return w.now > w.settledAt+maxSlowDelay && w.allUnblocked() // what nobody waits for has arrived
+		return w.now > w.settledAt+maxSlowDelay && w.allUnblocked() // Allow messages that no one waits for to arrive.
 	case w.now > w.convergedAt+forgetLimit, w.blocksOthers() && w.now > max(w.convergedAt, w.lastUnblocked)+settleLimit:
 		w.reportLeaks()
 	}
 	return false
 }
 
-// hindered tells that something is left that others have to wait for.
+// blocksOthers reports whether anything is left that other calls would have to wait for.
 func (w *World) blocksOthers() bool {
 	if !w.converged() {
 		return true
@@ -347,7 +356,7 @@ func (w *World) blocksOthers() bool {
 	return false
 }
 
-// soothe ends all faults.
+// stopFaults stops injecting faults, heals all links and restarts all nodes that are down.
 func (w *World) stopFaults() {
 	w.faultsStopped = true
 	w.net.heal()
@@ -361,12 +370,12 @@ func (w *World) stopFaults() {
 	}
 }
 
-// healed tells that all nodes serve, and that all shards have their copies.
+// healed reports whether all nodes are serving and all shards are fully replicated.
 func (w *World) healed() bool {
 	return (!w.o.Replicated || w.fullyReplicated()) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
-// agreed tells that all nodes serve under the same directory and have streams.
+// converged reports whether all nodes are serving with the same topology and are connected to each other.
 func (w *World) converged() bool {
 	for _, n := range w.nodes[1:] {
 		if n.p == nil || !n.p.serving() || n.p.driver.refusesWrites() || n.p.env.Topology.Load().Epoch != w.control.topo.Epoch {
@@ -411,7 +420,7 @@ func (w *World) chance(p float64) bool { return !w.faultsStopped && p > 0 && w.r
 
 func (w *World) delay() int64 { return w.rng.Int64N(maxFastDelay) }
 
-// settled tells that nothing of any saga is left.
+// settled reports whether the nodes have converged and no trace of any saga is left.
 func (w *World) settled() bool {
 	if !w.converged() {
 		return false
@@ -432,10 +441,10 @@ func (w *World) settled() bool {
 func (w *World) reportLeaks() {
 	for _, n := range w.nodes[1:] {
 		if n.p.conns.waits() {
-			w.fail("node %d: output waits, or input is not read; the log is safe up to %d of %d", n.number, n.p.written, n.p.last())
+			w.fail("node %d: held output or unread input remains; the log is committed up to %d of %d", n.number, n.p.written, n.p.last())
 		}
 		if live := n.p.sagas.Live(); live > 0 {
-			w.fail("node %d: %d sagas, or participants, live on", n.number, live)
+			w.fail("node %d: %d sagas or participants are still live", n.number, live)
 		}
 		for _, s := range n.p.shards {
 			if s != nil && (s.engine.SagaCount() > 0 || s.engine.AnyLocked()) {
@@ -443,10 +452,10 @@ func (w *World) reportLeaks() {
 			}
 		}
 		if n.p.moving() {
-			w.fail("node %d: a move does not end", n.number)
+			w.fail("node %d: a shard move never finishes", n.number)
 		}
 	}
-	w.reportStuck("and all is calm")
+	w.reportStuck("after faults have stopped")
 }
 
 func (w *World) reportStuck(how string) {
@@ -456,6 +465,6 @@ func (w *World) reportStuck(how string) {
 		}
 	}
 	if len(w.errs) == 0 {
-		w.fail("the world does not end")
+		w.fail("the simulation does not terminate")
 	}
 }

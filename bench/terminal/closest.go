@@ -2,11 +2,10 @@ package terminal
 
 import "strings"
 
-// Closest returns the candidate that a mistyped word most likely means, "" if none is
-// near: of its letters at most a third, but one always, are wrong, missing, too many
-// or swapped, or it is a part of the candidate.
+// Closest returns the candidate that a mistyped word most likely means, or "" if none is close. A candidate is close if
+// its edit distance is at most a third of the word's length (one edit is always allowed), or if it contains the word.
 func Closest(word string, candidates []string) string {
-	const partFrom = 3 // letters
+	const partFrom = 3 // minimum length for a substring match
 	nearest, found := max(1, len(word)/3)+1, ""
 	for _, c := range candidates {
 		if d := distance(word, c); d < nearest && d < len(word) {
@@ -21,8 +20,7 @@ func Closest(word string, candidates []string) string {
 	return found
 }
 
-// distance counts the letters by which a and b differ; two that are swapped count as
-// one (optimal string alignment).
+// distance returns the edit distance between a and b, counting a transposition as one edit (optimal string alignment).
 func distance(a, b string) int {
 	rows := make([][]int, len(a)+1)
 	for i := range rows {

@@ -1,7 +1,5 @@
-// Package terminal is how commands speak to the person who typed them: colours where a
-// terminal shows them, its width, and hints that can be typed as they stand.
+// Package terminal formats command-line output: colors, line wrapping, logs, and suggested commands that can be pasted.
 //
-// A command that a message names is written in backquotes and begins with troupe, such
-// as `troupe cluster status`, wherever the message comes from. Screen puts in its place
-// how this program was started: by `go run ./cmd/troupe`, `./troupe` or `troupe`.
+// By convention, a message names a command in backquotes and starts it with troupe, such as `troupe cluster status`.
+// Screen replaces that first word with the way this program was invoked: `go run ./cmd/troupe`, `./troupe` or `troupe`.
 package terminal

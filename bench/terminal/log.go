@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// LogHandler writes a log to w: for a person where one reads it, which is so wherever w is
-// a terminal, else as lines of key=value for programs.
+// LogHandler returns a handler that logs to w. It uses a human-readable format if humanReadable is set or w is a
+// terminal, and key=value lines otherwise.
 func LogHandler(w io.Writer, level slog.Leveler, humanReadable bool) slog.Handler {
 	if !humanReadable && !IsTerminal(w) {
 		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
@@ -23,20 +23,19 @@ func newLogHandler(w io.Writer, style Style, level slog.Leveler) slog.Handler {
 	return &logHandler{slog.NewTextHandler(line, &slog.HandlerOptions{Level: level, ReplaceAttr: dropHeaderAttrs}), line}
 }
 
-// logHandler writes the time, the level and the message in its own way, and leaves the
-// attributes behind them to the embedded handler.
+// logHandler formats the time, level and message itself, and leaves the attributes to the embedded handler.
 type logHandler struct {
 	slog.Handler
 	line *logLine
 }
 
-// aNode begins messages about the node that the attribute nodeKey names.
+// A message that starts with nodePrefix is about the node that the attribute nodeKey names.
 const (
 	nodePrefix = "a node "
 	nodeKey    = "node"
 )
 
-// named has the name of the node that a message is about in its sentence.
+// withNodeName moves the node's name from the attributes into a message that starts with nodePrefix.
 func withNodeName(r slog.Record) slog.Record {
 	what, about := strings.CutPrefix(r.Message, nodePrefix)
 	if !about {
@@ -73,9 +72,9 @@ func (h *logHandler) WithGroup(name string) slog.Handler {
 	return &logHandler{h.Handler.WithGroup(name), h.line}
 }
 
-// logLine puts the head of a message before its attributes.
+// logLine is a writer that prepends a record's header to its formatted attributes.
 type logLine struct {
-	mu     sync.Mutex // of head, and of the embedded handler's writes
+	mu     sync.Mutex // guards header and the embedded handler's writes
 	w      io.Writer
 	style  Style
 	header string
@@ -98,7 +97,7 @@ func (l *logLine) level(level slog.Level) string {
 	return level.String()
 }
 
-// withoutHead drops what Handle writes itself.
+// dropHeaderAttrs drops the attributes that Handle formats itself.
 func dropHeaderAttrs(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
 		return slog.Attr{}

@@ -17,8 +17,7 @@ const (
 	importPath  = "github.com/troupedb/troupe/cmd/troupe"
 )
 
-// Program returns what a person types to start this program once more, from the same
-// folder.
+// Program returns the command that starts this program again from the same working directory.
 var Program = sync.OnceValue(func() string {
 	executable, err := os.Executable()
 	if err != nil {
@@ -27,12 +26,12 @@ var Program = sync.OnceValue(func() string {
 	return program(os.Args[0], executable, isDir(packageDir))
 })
 
-// builtToRun is the path of a program that `go run` has built: in a temporary folder
-// the first time, in the build cache from then on.
+// goRunExecutable matches the path of an executable built by `go run`, which is in a temporary directory the first time
+// and in the build cache after that.
 var goRunExecutable = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
 
-// program is Program for the word by which the system has started the executable.
-// inModule tells that the working directory is the module's root.
+// program implements Program for the given argv[0] and executable path. inModule is set if the working directory is the
+// module root.
 func program(argv0, executable string, inModule bool) string {
 	switch {
 	case goRunExecutable.MatchString(filepath.Clean(executable)) && inModule:
@@ -48,7 +47,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Hints puts Program into the commands that a text names, see the package's comment.
+// ExpandHints substitutes Program into the commands that text suggests. See the package comment.
 func ExpandHints(text string) string { return expandHints(text, Program()) }
 
 func expandHints(text, program string) string {
@@ -58,5 +57,5 @@ func expandHints(text, program string) string {
 	return text
 }
 
-// Quote writes a word so that a shell reads it as one.
+// Quote quotes a word, if necessary, so that a shell reads it as one argument.
 func Quote(word string) string { return suggest.Quote(word) }

@@ -8,11 +8,10 @@ import (
 	"golang.org/x/term"
 )
 
-// usualWidth is that of a terminal that does not tell, in columns.
+// defaultWidth is the number of columns assumed if the terminal size is unknown.
 const defaultWidth = 80
 
-// Screen is standard output or standard error. Each Write puts the way in which the
-// program was started into the hints of its text, see Hints.
+// Screen wraps standard output or standard error, and applies ExpandHints to everything written.
 type Screen struct{ file *os.File }
 
 // NewScreen returns a Screen that writes to file.
@@ -30,13 +29,13 @@ func (s *Screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Is tells whether w is a terminal.
+// IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
 	f := fileOf(w)
 	return f != nil && term.IsTerminal(int(f.Fd()))
 }
 
-// Width returns how many columns w has: 80 if it is no terminal, or does not tell.
+// Width returns the width of w in columns, or 80 if w is not a terminal or its size is unknown.
 func Width(w io.Writer) int {
 	if f := fileOf(w); f != nil {
 		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {

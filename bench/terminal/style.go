@@ -5,27 +5,26 @@ import (
 	"os"
 )
 
-// Style paints words. Its few colours are those that can be read on a light and on a
-// dark background; a word is never told by its colour alone. The zero Style paints
-// nothing.
+// Style colors text. Its colors are readable on both light and dark backgrounds, and callers must never convey meaning
+// by color alone. The zero Style leaves text unchanged.
 type Style struct{ enabled bool }
 
-// StyleOf returns the style for what is written to w: colours for a terminal, unless
-// NO_COLOR is set (https://no-color.org) or the terminal is a dumb one.
+// StyleOf returns the style for output to w. Colors are enabled for a terminal, unless NO_COLOR is set
+// (https://no-color.org) or TERM is dumb.
 func StyleOf(w io.Writer) Style {
 	return Style{enabled: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && IsTerminal(w)}
 }
 
-// Good is for what is well.
+// Good formats text that reports a healthy state.
 func (s Style) Good(text string) string { return s.colorize("32", text) }
 
-// Bad is for what needs somebody now.
+// Bad formats text that needs immediate attention.
 func (s Style) Bad(text string) string { return s.colorize("1;31", text) }
 
-// Warn is for what is to be known, and is no harm yet. Yellow cannot be read on white.
+// Warn formats a warning. It uses magenta, because yellow is unreadable on a white background.
 func (s Style) Warn(text string) string { return s.colorize("35", text) }
 
-// Strong is for what is looked for first: a command to type, a heading.
+// Bold emphasizes text, such as a heading or a command to type.
 func (s Style) Bold(text string) string { return s.colorize("1", text) }
 
 func (s Style) colorize(code, text string) string {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestProgram: a hint can be typed as it stands, however the program was started.
+// Suggested commands can be pasted, however the program was started.
 func TestProgram(t *testing.T) {
 	const cached = "/home/a/.cache/go-build/5d/5df9dbdf1669a89dd053b69c0c6a67663f97f7bfbb017ad364507caa1230fac0-d/troupe"
 	for _, c := range []struct {
@@ -43,7 +43,7 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestScreenWritesHints: and says that it has written what it was given.
+// Screen expands hints, and returns the length of the original text.
 func TestScreenExpandsHints(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
@@ -71,14 +71,14 @@ func TestClosest(t *testing.T) {
 	}
 }
 
-// TestNoColourWhereNobodyLooks: files and pipes get plain text, 80 columns wide.
+// Files and pipes get plain text, 80 columns wide.
 func TestNoColorWithoutTerminal(t *testing.T) {
 	var out bytes.Buffer
 	if s := StyleOf(&out); s.Good("a")+s.Bad("b")+s.Warn("c")+s.Bold("d") != "abcd" {
-		t.Error("a buffer gets colours")
+		t.Error("output to a buffer is colored")
 	}
 	if IsTerminal(&out) || Width(&out) != 80 {
-		t.Error("a buffer is taken for a terminal")
+		t.Error("a buffer is treated as a terminal")
 	}
 	if got := (Style{enabled: true}).Bold("x"); got != "\x1b[1mx\x1b[0m" {
 		t.Errorf("%q", got)

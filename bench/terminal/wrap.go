@@ -9,8 +9,7 @@ import (
 // unbreakable matches a word. A suggested command counts as one word, because a line break would end it in a shell.
 var unbreakable = regexp.MustCompile("(?:`(?:troupe|redis-cli|\\S*/troupe|go run) [^`]*`|\\S)+")
 
-// Wrap breaks a text between words, so that lines have at most width characters. Those after
-// the first begin with indent.
+// Wrap breaks text between words into lines of at most width characters. Every line after the first starts with indent.
 func Wrap(text string, width int, indent string) string {
 	var b strings.Builder
 	at := 0

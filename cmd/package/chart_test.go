@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// object is as much of an object of Kubernetes as is needed to run its pods.
+// object holds the fields of a Kubernetes object that are needed to run its pods.
 type object struct {
 	Kind     string
 	Metadata struct{ Name string }
@@ -61,7 +61,8 @@ type podSpec struct {
 	}
 }
 
-// kubernetes runs the chart's pods as processes. Each new pod has another address on loopback, as real ones have.
+// kubernetes runs the chart's pods as processes. As in a real cluster, each new pod gets a new address, here on the
+// loopback interface.
 type kubernetes struct {
 	t                    *testing.T
 	values, port, claims string
@@ -71,17 +72,17 @@ type kubernetes struct {
 	network, addresses   int
 
 	mu  sync.Mutex
-	ips []string // by pod
+	ips []string // indexed by pod
 }
 
-// upgrade does what helm upgrade --install and the controller of the StatefulSet do, except that it replaces no pod.
+// upgrade simulates helm upgrade --install and the StatefulSet controller, except that it does not replace pods.
 func (k *kubernetes) upgrade(replicas int) {
 	text := output(k.t, "helm", "template", "troupe", "chart", fmt.Sprint("--is-upgrade=", len(k.pods) > 0), fmt.Sprint("--set=replicas=", replicas), "--set", k.values)
 	for document := range strings.SplitSeq(text, "\n---\n") {
 		var o object
 		check(k.t, yaml.Unmarshal([]byte(document), &o))
 		switch {
-		case o.Kind == "Secret" && k.secrets[o.Metadata.Name] == nil: // the chart looks up those that there are
+		case o.Kind == "Secret" && k.secrets[o.Metadata.Name] == nil: // the chart reuses existing secrets
 			k.secrets[o.Metadata.Name] = o.Data
 		case o.Kind == "StatefulSet":
 			k.set = o
@@ -106,7 +107,7 @@ func (k *kubernetes) upgrade(replicas int) {
 	k.create(added...)
 }
 
-// create starts pods at the same time, and waits until they are ready.
+// create starts the pods concurrently and waits until they are ready.
 func (k *kubernetes) create(pods ...int) {
 	k.mu.Lock()
 	for _, i := range pods {
@@ -123,7 +124,7 @@ func (k *kubernetes) create(pods ...int) {
 		await(k.t, func() error {
 			select {
 			case <-k.pods[i].done:
-				k.t.Fatalf("pod %d has ended", i)
+				k.t.Fatalf("pod %d exited", i)
 			default:
 			}
 			r, err := http.Get(fmt.Sprintf("http://%s:%d%s", k.ips[i], probe.Port, probe.Path))
@@ -135,11 +136,11 @@ func (k *kubernetes) create(pods ...int) {
 	}
 }
 
-// run starts a pod's command with its environment. Folders stand for its volumes, and addresses for the names of services.
+// run starts a pod's command with its environment. Directories stand in for volumes, and addresses for service names.
 func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
 	c, cmd := &spec.Containers[0], exec.Command(built.program)
 	if c.Image != "troupe:"+built.version {
-		k.t.Errorf("the chart names the image %s, and the version is %s", c.Image, built.version)
+		k.t.Errorf("the chart uses the image %s, but the version is %s", c.Image, built.version)
 	}
 	cmd.Dir, cmd.Env = k.t.TempDir(), slices.Clone(imageEnv)
 	replace := []string{"--host=troupe", "--host=" + k.ips[len(k.ips)-1]}
@@ -169,7 +170,7 @@ func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
 	return start(k.t, cmd)
 }
 
-// client is one of the service, which connects it to any pod.
+// client returns a client that connects to a random pod, like a Kubernetes service.
 func (k *kubernetes) client() *redis.Client {
 	c := redis.NewClient(&redis.Options{Password: string(k.secrets["troupe-auth"]["password"]), ReadTimeout: patience,
 		Dialer: func(context.Context, string, string) (net.Conn, error) {
@@ -181,7 +182,7 @@ func (k *kubernetes) client() *redis.Client {
 	return c
 }
 
-// even waits until the cluster consists of the pods, and each has its share.
+// even waits until the cluster's nodes are exactly the pods and the shards are balanced.
 func (k *kubernetes) even(client *redis.Client) {
 	k.t.Helper()
 	await(k.t, func() error {
@@ -190,14 +191,15 @@ func (k *kubernetes) even(client *redis.Client) {
 		err = errors.Join(err, json.Unmarshal([]byte(text), &st))
 		for _, n := range st.Nodes {
 			if len(st.Nodes) != len(k.pods) || n.Shards < 16/len(k.pods) {
-				return fmt.Errorf("%d pods, and the nodes are %+v", len(k.pods), st.Nodes)
+				return fmt.Errorf("%d pods, but the nodes are %+v", len(k.pods), st.Nodes)
 			}
 		}
 		return err
 	})
 }
 
-// TestChart: pods cluster by themselves, replace each other, become more and fewer, and no acknowledged write is lost.
+// Pods form a cluster and survive a rolling restart and scaling in both directions, without losing an acknowledged
+// write.
 func TestChart(t *testing.T) {
 	need(t, "helm")
 	output(t, "helm", "lint", "--strict", "chart", "--set", "metrics.serviceMonitor.enabled=true,persistence.storageClass=fast")
@@ -223,7 +225,7 @@ func TestChart(t *testing.T) {
 				k.even(client)
 			}
 			keys := written()
-			if disks { // all pods are killed, and come back at other addresses
+			if disks { // kill all pods and restart them at new addresses
 				for _, p := range k.pods {
 					check(t, p.Process.Kill())
 					<-p.done
@@ -233,16 +235,16 @@ func TestChart(t *testing.T) {
 			await(t, func() error {
 				n, err := client.Exists(t.Context(), keys...).Result()
 				if err == nil && n != int64(len(keys)) {
-					t.Fatalf("%d of %d keys are there", n, len(keys))
+					t.Fatalf("only %d of %d keys exist", n, len(keys))
 				}
 				return err
 			})
-			t.Logf("all %d keys are there", len(keys))
+			t.Logf("all %d keys exist", len(keys))
 		})
 	}
 }
 
-// write writes keys until stop is called, which returns those that were acknowledged.
+// write writes keys until stop is called. stop returns the keys whose writes were acknowledged.
 func write(t *testing.T, client *redis.Client) (stop func() []string) {
 	var keys []string
 	var over atomic.Bool

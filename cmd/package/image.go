@@ -15,12 +15,12 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// nonroot is the user and the group that the image runs as. The chart names them too.
+// nonroot is the user and group ID that the image runs as. The Helm chart uses the same value.
 const nonroot = 65532
 
 var imageEnv = []string{"PATH=/bin", "TROUPE_BIND=0.0.0.0", "TROUPE_DIR=/data"}
 
-// image makes an image from scratch, as a file that docker load and podman load read.
+// image builds a container image from scratch, as a file for docker load or podman load.
 func (r *release) image() (string, error) {
 	files, err := r.imageFiles()
 	if err != nil {
@@ -50,12 +50,12 @@ func (r *release) image() (string, error) {
 	return file, tarball.WriteToFile(file, tag, image)
 }
 
-// imageFiles returns all that is in the image, as a tar archive.
+// imageFiles returns the contents of the image as a tar archive.
 func (r *release) imageFiles() ([]byte, error) {
 	var all bytes.Buffer
 	w := tar.NewWriter(&all)
 	for _, f := range []struct {
-		name, from string // from is empty for a folder
+		name, from string // from is empty for a directory
 		mode       int64
 		owner      int
 	}{

@@ -1,8 +1,8 @@
-// Command package builds Troupe's deb, rpm and container image into the folder dist:
+// Command package builds Troupe's deb, rpm and container image into the dist directory:
 //
 //	go run -C cmd/package . [-arch arm64] deb rpm image
 //
-// It is a module of its own, so that the libraries for these formats are no dependencies of Troupe.
+// It is a separate module, so that the packaging libraries do not become dependencies of Troupe.
 package main
 
 import (
@@ -16,17 +16,17 @@ import (
 	"runtime"
 )
 
-// root is the repository, seen from this folder.
+// root is the repository root, relative to this directory.
 const root = "../.."
 
-// release is a program that was built, and is to be packed.
+// release is a built binary to be packaged.
 type release struct {
 	program, version, arch string
-	out                    string // the folder for packages
-	authorities            string // a PEM file for the image
+	out                    string // output directory
+	authorities            string // PEM file with the CA certificates for the image
 }
 
-// formats make a package each, and return its file.
+// formats maps each format to a function that builds the package and returns its path.
 var formats = map[string]func(*release) (string, error){
 	"deb":   func(r *release) (string, error) { return r.system("deb") },
 	"rpm":   func(r *release) (string, error) { return r.system("rpm") },
@@ -37,9 +37,9 @@ const usualAuthorities = "/etc/ssl/certs/ca-certificates.crt"
 
 func main() {
 	var r release
-	flag.StringVar(&r.arch, "arch", runtime.GOARCH, "the processor: amd64 or arm64")
-	flag.StringVar(&r.out, "out", filepath.Join(root, "dist"), "the `folder` for the packages")
-	flag.StringVar(&r.authorities, "authorities", usualAuthorities, "the PEM `file` by which the image checks servers, such as that of a webhook")
+	flag.StringVar(&r.arch, "arch", runtime.GOARCH, "target architecture: amd64 or arm64")
+	flag.StringVar(&r.out, "out", filepath.Join(root, "dist"), "output `directory` for the packages")
+	flag.StringVar(&r.authorities, "authorities", usualAuthorities, "PEM `file` with the CA certificates that the image trusts, for example for webhooks")
 	flag.Parse()
 	if err := r.pack(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -49,11 +49,11 @@ func main() {
 
 func (r *release) pack(names []string) (err error) {
 	if len(names) == 0 {
-		return errors.New("say what to build: go run -C cmd/package . deb rpm image")
+		return errors.New("no format given; usage: go run -C cmd/package . deb rpm image")
 	}
 	for _, name := range names {
 		if formats[name] == nil {
-			return fmt.Errorf("%s is no format: give deb, rpm or image", name)
+			return fmt.Errorf("unknown format %s; expected deb, rpm or image", name)
 		}
 	}
 	if r.out, err = filepath.Abs(r.out); err != nil {
@@ -73,12 +73,13 @@ func (r *release) pack(names []string) (err error) {
 	return nil
 }
 
-// build builds a program that needs no library. The version is read from the source, as the program may not run here.
+// build builds a statically linked binary. It reads the version from the source, because the binary may be for another
+// platform.
 func (r *release) build() error {
 	source, err := os.ReadFile(filepath.Join(root, "gateway/version/version.go"))
 	found := regexp.MustCompile(`const Number = "(.+)"`).FindSubmatch(source)
 	if found == nil {
-		return errors.Join(errors.New("the version was not found: run this as go run -C cmd/package"), err)
+		return errors.Join(errors.New("cannot find the version; run this command as go run -C cmd/package"), err)
 	}
 	r.version, r.program = string(found[1]), filepath.Join(r.out, "troupe-linux-"+r.arch)
 	cmd := exec.Command("go", "build", "-C", root, "-trimpath", "-ldflags=-s", "-o", r.program, "./cmd/troupe")

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// built is the program that all tests pack.
+// built is the binary that all tests package.
 var built = release{arch: runtime.GOARCH, authorities: usualAuthorities}
 
-// patience is far more than anything takes on a busy machine.
+// patience is a timeout that is generous even on a busy machine.
 const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -39,7 +39,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// need skips a test whose tools are missing, or fails it where they are required.
+// need skips the test if a tool is missing, or fails it if TROUPE_REQUIRE_CLIENTS is set.
 func need(t *testing.T, tools ...string) {
 	t.Helper()
 	for _, tool := range tools {
@@ -51,7 +51,7 @@ func need(t *testing.T, tools ...string) {
 	}
 }
 
-// output runs a program that must succeed.
+// output runs a program that must succeed, and returns its standard output.
 func output(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	var complaints bytes.Buffer
@@ -64,7 +64,7 @@ func output(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// await waits until look returns no error.
+// await polls until the function returns nil.
 func await(t *testing.T, look func() error) {
 	t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
@@ -76,7 +76,7 @@ func await(t *testing.T, look func() error) {
 	}
 }
 
-// freePorts returns different ports that nobody uses.
+// freePorts returns n distinct free ports.
 func freePorts(t *testing.T, n int) (ports []string) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -87,7 +87,7 @@ func freePorts(t *testing.T, n int) (ports []string) {
 	return ports
 }
 
-// process is one that ends with its test at the latest.
+// process is a child process that is killed when its test ends.
 type process struct {
 	*exec.Cmd
 	done chan struct{}
@@ -100,7 +100,7 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	check(t, cmd.Start())
 	p := &process{cmd, make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // wait looks at how it has ended
+		_ = cmd.Wait() // wait checks the exit status
 		close(p.done)
 	}()
 	t.Cleanup(func() {
@@ -112,15 +112,15 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	return p
 }
 
-// wait waits until the process has ended, which must go well.
+// wait waits for the process to exit successfully.
 func (p *process) wait(t *testing.T) {
 	t.Helper()
 	select {
 	case <-p.done:
 	case <-time.After(patience):
-		_ = p.Process.Signal(syscall.SIGQUIT) // it writes where it waits
+		_ = p.Process.Signal(syscall.SIGQUIT) // make it dump its goroutines
 		<-p.done
-		t.Fatal("the process does not end")
+		t.Fatal("the process did not exit")
 	}
 	if !p.ProcessState.Success() {
 		t.Fatal(p.ProcessState)

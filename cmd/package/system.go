@@ -10,7 +10,7 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers the format
 )
 
-// system makes a deb or an rpm, as system/nfpm.yaml says.
+// system builds a deb or an rpm from system/nfpm.yaml.
 func (r *release) system(format string) (string, error) {
 	known := map[string]string{"PROGRAM": r.program, "VERSION": r.version, "ARCH": r.arch}
 	config, err := nfpm.ParseFileWithEnvMapping("system/nfpm.yaml", func(name string) string { return known[name] })

@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// inPlace checks a listing of a package's files.
+// inPlace checks the paths, modes and owners in a package's file listing.
 func inPlace(t *testing.T, listing string) {
 	for _, want := range []string{`-rwxr-xr-x .*root.*/usr/bin/troupe`, `-rw-r--r-- .*root.*/usr/lib/systemd/system/troupe.service`,
 		`-rw-r----- .*troupe.*/etc/troupe/troupe.conf`, `drwxr-x--- .*troupe.*/var/lib/troupe`} {
@@ -35,11 +35,11 @@ func TestRPM(t *testing.T) {
 	check(t, err)
 	inPlace(t, output(t, "rpm", "-qplv", file))
 	if got := output(t, "rpm", "-qpc", file); got != "/etc/troupe/troupe.conf\n" {
-		t.Errorf("an upgrade keeps %q", got)
+		t.Errorf("configuration files: %q", got)
 	}
 }
 
-// TestDeb unpacks the deb, and runs the unit's command with the unit's limits, in the place of systemd.
+// TestDeb unpacks the deb and, in place of systemd, runs the unit's command with the unit's limits.
 func TestDeb(t *testing.T) {
 	need(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
 	file, err := built.system("deb")
@@ -54,9 +54,9 @@ func TestDeb(t *testing.T) {
 	}
 	output(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unitFile)
 
-	here := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf("\nport %s\nconsole-port %s\ncluster deb-%[1]s\n"+
-		"cluster-mode-port 0\ngossip-port 0\nactor-port 0\npeer-port 0", ports[0], ports[1]))
-	// The package's script generates the secret. Here it leaves systemd alone, and the file with the current user.
+	here := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf("\nport %s\nconsole-port %s\ncluster deb-%[1]s\ncluster-mode-port 0\ngossip-port 0\nactor-port 0\npeer-port 0", ports[0], ports[1]))
+	// The package's postinst script generates the secret. Adapt it so that it skips systemd and keeps the current user
+	// as the file's owner.
 	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd", "troupe:troupe", fmt.Sprint(os.Geteuid()))
 	output(t, "sh", "-c", script.Replace(output(t, "dpkg-deb", "--info", file, "postinst")))
 	conf := dir + "/etc/troupe/troupe.conf"
@@ -89,7 +89,7 @@ func TestDeb(t *testing.T) {
 	staysInside(t, output(t, "cat", dir+"/calls"), unit, dir)
 }
 
-// hears waits for a message to the service manager.
+// hears waits for a message to the service manager that starts with want.
 func hears(t *testing.T, manager net.PacketConn, want string) {
 	t.Helper()
 	check(t, manager.SetDeadline(time.Now().Add(patience)))
@@ -99,7 +99,7 @@ func hears(t *testing.T, manager net.PacketConn, want string) {
 	}
 }
 
-// staysInside holds a trace of system calls against what the unit allows.
+// staysInside checks a system call trace against the unit's sandbox settings.
 func staysInside(t *testing.T, trace string, unit map[string]string, dir string) {
 	calls := []string{unit["SystemCallFilter"]}
 	for i := 0; i < len(calls); i++ {
@@ -120,12 +120,12 @@ func staysInside(t *testing.T, trace string, unit map[string]string, dir string)
 		if i := slices.IndexFunc(found, func(m []string) bool { return !allowed(m[1]) }); i >= 0 {
 			t.Errorf("the unit forbids %s", found[i][0])
 		} else if len(found) == 0 {
-			t.Errorf("the trace has nothing like %s", pattern)
+			t.Errorf("nothing in the trace matches %s", pattern)
 		}
 	}
 }
 
-// TestImage runs the image's command as its user, with nothing but the image's files around it.
+// TestImage runs the image's entry point as the image's user, in a chroot that holds only the image's files.
 func TestImage(t *testing.T) {
 	file, err := built.image()
 	check(t, err)
@@ -134,7 +134,7 @@ func TestImage(t *testing.T) {
 	about, err := image.ConfigFile()
 	check(t, err)
 	if os.Geteuid() != 0 {
-		t.Skip("only root may change the root folder")
+		t.Skip("chroot requires root")
 	}
 	dir, port, c := t.TempDir(), freePorts(t, 1)[0], about.Config
 	unpack := exec.Command("tar", "-xC", dir)

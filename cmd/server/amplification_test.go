@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// numbered returns n arguments, each made from the format and its number.
+// numbered returns n arguments, formatted with the numbers 0 to n-1.
 func numbered(format string, n int) []any {
 	args := make([]any, n)
 	for i := range args {
@@ -43,7 +43,7 @@ func TestPatternWorkIsLimited(t *testing.T) {
 	for _, c := range clients {
 		expect(t, c, "0", "PUBLISH", long, "x")
 		expect(t, c, "1", "PUBLISH", long+"7", "x")
-		if err := suffixes(); err != nil { // The message must not meet the patterns below.
+		if err := suffixes(); err != nil { // Receive the message now, so that it cannot match the patterns added below.
 			t.Fatal(err)
 		}
 	}
@@ -146,8 +146,8 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 	}
 }
 
-// skipLargeRequests skips a test in short mode, which is how the race detector runs. It slows a large request down so
-// much that nodes take each other for failed.
+// skipLargeRequests skips a test in short mode, which is used with the race detector. The race detector slows large
+// requests down so much that nodes consider each other failed.
 func skipLargeRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("large requests run only without -short")

@@ -17,9 +17,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// BenchmarkCluster is a pipeline of sixteen commands from one client after the other,
-// over three nodes of this process, whose keys are anywhere: with -cpuprofile it shows
-// what a command costs all nodes.
+// BenchmarkCluster sends pipelines of 16 commands with random keys to three in-process nodes. With -cpuprofile it shows
+// the total cost of a command across all nodes.
 func BenchmarkCluster(b *testing.B) {
 	const pipeline, connections, keys = 16, 8, 1000000
 	for _, kind := range []struct {
@@ -66,7 +65,7 @@ func BenchmarkCluster(b *testing.B) {
 	}
 }
 
-// processCPU is what this process has used so far, all nodes and the client.
+// processCPU returns the CPU time used so far by this process, which includes all nodes and the client.
 func processCPU(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -75,7 +74,7 @@ func processCPU(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// loadConn is a connection and what is to be sent on it.
+// loadConn is a connection with pre-encoded batches of commands.
 type loadConn struct {
 	conn    net.Conn
 	in      *bufio.Reader
@@ -128,8 +127,7 @@ func appendCommand(dst []byte, r *rand.Rand, name string, keys int, pair bool, s
 	return w.Buf
 }
 
-// BenchmarkSort is SORT of 10,000 keys by a field of their hashes, on one node and on
-// three of this process.
+// BenchmarkSort measures SORT of 10,000 keys by a hash field, on one and on three in-process nodes.
 func BenchmarkSort(b *testing.B) {
 	const keys = 10_000
 	for _, nodes := range []int{1, 3} {

@@ -15,11 +15,12 @@ import (
 	"syscall"
 )
 
-// maxBinds is how many addresses a node listens on at most, as in Redis.
+// maxBindAddresses is the maximum number of addresses that a node listens on. Redis has the same limit.
 const maxBindAddresses = 16
 
-// Binds returns the addresses that Config.Bind names, at least one. They are separated by spaces or commas; "*" and "::*" are
-// all of IPv4 and of IPv6. One that begins with "-" is left out if the machine does not have it, any other is an error then.
+// BindAddresses parses Config.Bind and returns at least one address. Addresses are separated by spaces or commas; "*"
+// and "::*" mean all IPv4 and all IPv6 addresses. An address that cannot be bound is an error, unless it has a "-"
+// prefix, in which case it is skipped.
 func BindAddresses(bind string) (hosts []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(bind, ",", " ")) {
 		host, optional := strings.CutPrefix(word, "-")
@@ -31,12 +32,12 @@ func BindAddresses(bind string) (hosts []string, err error) {
 		}
 	}
 	if len(hosts) == 0 || len(hosts) > maxBindAddresses {
-		return nil, fmt.Errorf("--bind %q: give 1 to %d addresses of this machine, or 0.0.0.0 for all", bind, maxBindAddresses)
+		return nil, fmt.Errorf("--bind %q: specify 1 to %d local addresses, or 0.0.0.0 for all interfaces", bind, maxBindAddresses)
 	}
 	return hosts, nil
 }
 
-// network returns what net.Listen takes for an address that is not to stand for those of the other version of IP too.
+// tcpNetwork returns the network name that restricts net.Listen to the IP version of host.
 func tcpNetwork(host string) string {
 	switch ip := net.ParseIP(host); {
 	case ip == nil:
@@ -52,20 +53,20 @@ func checkBind(host string) error {
 	var unknown *net.DNSError
 	switch {
 	case errors.As(err, &unknown):
-		return fmt.Errorf("--bind %s: no address is known by this name; give one of this machine's, or 0.0.0.0 for all", host)
+		return fmt.Errorf("--bind %s: cannot resolve this host name; specify a local address, or 0.0.0.0 for all interfaces", host)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("--bind %s: this machine has no such address; give one that it has, or 0.0.0.0 for all "+
-			"(--advertise is for an address that leads here from elsewhere)", host)
+		return fmt.Errorf("--bind %s: not an address of this machine; specify a local address, or 0.0.0.0 for all interfaces (use --advertise for an external address)", host)
 	case err != nil:
 		return fmt.Errorf("--bind %s: %w", host, err)
 	}
 	return l.Close()
 }
 
-// portsToTry is how many ports are tried when the default one is taken.
+// portsToTry is how many consecutive ports are tried when the default port is in use.
 const portsToTry = 100
 
-// listenTCP listens on the same port at all hosts. Port 0 is any that is free. flag names the port in errors.
+// listenTCP listens on the same port on all hosts. Port 0 picks a free port. If tryNext is set and the port is
+// unavailable, the following ports are tried. flag is the flag name to use in errors.
 func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.Listener, err error) {
 	for try := range portsToTry {
 		candidate := port
@@ -78,14 +79,14 @@ func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.L
 			break
 		}
 	}
-	hints := map[string]string{"port": ", or leave --port out for the next that is free"}
+	hints := map[string]string{"port": ", or omit --port to use the next free port"}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE) && tryNext:
-		return nil, fmt.Errorf("ports %d to %d are taken: give another one with --%s", port, port+portsToTry-1, flag)
+		return nil, fmt.Errorf("ports %d to %d are already in use: choose another port with --%s", port, port+portsToTry-1, flag)
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("--%s %d: this port is taken: give another one%s", flag, port, hints[flag])
+		return nil, fmt.Errorf("--%s %d: port is already in use: choose another port%s", flag, port, hints[flag])
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("--%s %d: the system does not let this user listen there: give one above 1023", flag, port)
+		return nil, fmt.Errorf("--%s %d: permission denied: choose a port above 1023", flag, port)
 	}
 	return nil, fmt.Errorf("--%s %d: %w", flag, port, err)
 }
@@ -94,7 +95,7 @@ func listenAll(hosts []string, port int) (all []net.Listener, err error) {
 	for _, host := range hosts {
 		kind := tcpNetwork(host)
 		if len(hosts) == 1 {
-			kind = "tcp" // 0.0.0.0 alone is all addresses of the machine
+			kind = "tcp" // on its own, 0.0.0.0 means all IPv4 and IPv6 addresses
 		}
 		l, err := net.Listen(kind, net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
@@ -108,8 +109,8 @@ func listenAll(hosts []string, port int) (all []net.Listener, err error) {
 	return all, nil
 }
 
-// listenUnix listens on a Unix socket. It replaces one that a process has left behind. perm is octal; "" and "0" leave
-// the permissions to the umask.
+// listenUnix listens on a Unix socket, replacing a stale socket file if there is one. perm is an octal mode; "" and "0"
+// leave the permissions to the umask.
 func listenUnix(path, perm string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil {
 		c, err := net.Dial("unix", path)
@@ -117,23 +118,23 @@ func listenUnix(path, perm string) (net.Listener, error) {
 			c.Close()
 		}
 		if info.Mode().Type() != fs.ModeSocket || !errors.Is(err, syscall.ECONNREFUSED) || os.Remove(path) != nil {
-			return nil, errors.New("another server listens there, or it is another kind of file: give another path")
+			return nil, errors.New("the path is in use by another server or is not a socket: choose another path")
 		}
 	}
-	mode, _ := strconv.ParseUint(perm, 8, 9) // the settings refuse what is not a mode
+	mode, _ := strconv.ParseUint(perm, 8, 9) // config validation rejects invalid modes
 	restrict := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
 			if mode != 0 {
-				_ = syscall.Fchmod(int(fd), uint32(mode)) // on Linux the file is never more open than this
+				_ = syscall.Fchmod(int(fd), uint32(mode)) // on Linux, the file is then never more permissive than mode
 			}
 		})
 	}}
 	l, err := restrict.Listen(context.Background(), "unix", path)
 	switch {
 	case errors.Is(err, syscall.ENOENT):
-		return nil, fmt.Errorf("there is no folder %s", filepath.Dir(path))
+		return nil, fmt.Errorf("directory %s does not exist", filepath.Dir(path))
 	case errors.Is(err, syscall.EINVAL):
-		return nil, errors.New("the path of a socket may have about 100 bytes: give a shorter one")
+		return nil, errors.New("socket paths are limited to about 100 bytes: choose a shorter path")
 	case err != nil:
 		return nil, err
 	}
@@ -142,6 +143,6 @@ func listenUnix(path, perm string) (net.Listener, error) {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
-	l.(*net.UnixListener).SetUnlinkOnClose(false) // a driver closes the listener when it takes its socket over
+	l.(*net.UnixListener).SetUnlinkOnClose(false) // the driver closes the listener when it takes over the socket
 	return l, nil
 }

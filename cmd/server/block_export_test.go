@@ -2,10 +2,10 @@ package server
 
 import "github.com/troupedb/troupe/gateway/eventloop"
 
-// BlockReplication blocks the event loop that receives other nodes' logs, until resume is called.
+// BlockReplication blocks the replication event loop until resume is called.
 func (g *Gateway) BlockReplication() (resume func()) { return block(g.storage.replication.Loops()[0]) }
 
-// BlockLastLoop blocks one of the event loops that serve clients, until resume is called.
+// BlockLastLoop blocks one of the client event loops until resume is called.
 func (g *Gateway) BlockLastLoop() (resume func()) {
 	loops := eventloop.Loops(g.driver)
 	return block(loops[len(loops)-1])

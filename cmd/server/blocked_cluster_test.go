@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A client that waits for keys of several nodes is served from the one that has become
-// ready, whatever the others have become meanwhile.
+// A client blocked on keys of several nodes is served from the key that becomes ready, even if the other keys have been
+// set to another type in the meantime.
 func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -69,14 +69,14 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 				clients[2].RPush(ctx, ready, "x")
 			}
 			if v, want := <-got, fmt.Sprintf("[%s x] <nil>", ready); v != want {
-				t.Errorf("%s: %s, want %s", name, v, want)
+				t.Errorf("%s: got %s, want %s", name, v, want)
 			}
 		}
 	}
 }
 
-// Consumers of a group that wait at all nodes for the same streams, on all nodes, get each entry once, and are told
-// when the group ends.
+// Consumers of one group block on all nodes, for streams spread across all nodes. Each entry must be delivered exactly
+// once, and all consumers must get an error when the group is destroyed.
 func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -105,7 +105,7 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 					for _, m := range s.Messages {
 						got <- m.Values["n"].(string)
 						if n, err := c.XAck(ctx, s.Stream, "group", m.ID).Result(); n != 1 {
-							t.Errorf("%d entries acknowledged, %v", n, err)
+							t.Errorf("XACK acknowledged %d entries, want 1 (error %v)", n, err)
 						}
 					}
 				}
@@ -127,7 +127,7 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 		}
 	}
 	if len(times) != entries {
-		t.Errorf("%d entries came, of %d", len(times), entries)
+		t.Errorf("got %d distinct entries, want %d", len(times), entries)
 	}
 	for waits := int64(0); waits < consumers; time.Sleep(time.Millisecond) {
 		waits = 0
@@ -140,13 +140,13 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	}
 	for range consumers {
 		if reason, want := <-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
-			t.Errorf("%s, want %s", reason, want)
+			t.Errorf("got %s, want %s", reason, want)
 		}
 	}
 }
 
-// Clients that wait for two keys of one shard, which a transaction fills, get what the first has before anybody gets of the second,
-// whichever node they are at.
+// When a transaction fills two keys of one shard, the clients blocked on both drain the first key before any of them is
+// served from the second, on every node.
 func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -181,7 +181,8 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 	}
 }
 
-// A client names its queues by priority. If a transaction fills all of them, it is served from the first, whichever node wakes it.
+// A client lists its queues in priority order. If a transaction fills all of them, the client is served from the first,
+// no matter which node wakes it.
 func TestBlockedClientsRespectKeyOrder(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -201,7 +202,7 @@ func TestBlockedClientsRespectKeyOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v := <-got; len(v) == 0 || v[0] != keys[0] {
-			t.Errorf("served with %q, not from %s", v, keys[0])
+			t.Errorf("got %q, want an element of %s", v, keys[0])
 		}
 	}
 }

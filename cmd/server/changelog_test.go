@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// line is a client that reads what comes, at any time.
+// rawClient is a client connection that reads raw replies with a timeout.
 type rawClient struct {
 	net.Conn
 	t *testing.T
@@ -41,7 +41,7 @@ func (l *rawClient) send(commands string) {
 	}
 }
 
-// read returns got, and what comes within a time, up to a reply that ends with end.
+// read appends input to got until it ends with end or the timeout expires, and returns the result.
 func (l *rawClient) read(got, end string, within time.Duration) string {
 	b := make([]byte, 4096)
 	_ = l.SetReadDeadline(time.Now().Add(within))
@@ -55,18 +55,19 @@ func (l *rawClient) read(got, end string, within time.Duration) string {
 }
 
 const (
-	quietPeriod = 30 * time.Millisecond // for what must not happen: more makes the test no weaker
+	// How long to wait for something that must not happen; a longer wait is only stricter.
+	quietPeriod = 30 * time.Millisecond
 	longTimeout = 20 * time.Second
 )
 
-// TestGate: whatever leaves a node and depends on a change waits until that is safe, and
-// nothing else does.
+// TestOutputGate verifies that output that depends on a change is held until the change is committed, and that other
+// output is not.
 func TestOutputGate(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 2, 2, portable)
 		for _, c := range []struct {
-			change, look string // with key k of the first node, and other of the same, far of the second
+			change, look string // k and other are keys on the first node, and far is on the second
 			waits        bool
 			want         string
 		}{
@@ -90,7 +91,7 @@ func TestOutputGate(t *testing.T) {
 			for from, node := range nodes {
 				name := fmt.Sprintf("portable=%v/%s/%s/node %d", portable, c.change, c.look, from+1)
 				t.Run(name, func(t *testing.T) {
-					const tries = 10 // where a shard is busy, replies may wait for more than they have to
+					const tries = 10 // on a busy shard, a reply may be held unnecessarily
 					for try := 1; ; try++ {
 						got := observeGated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
 						if strings.HasSuffix(got, nodeKeyCount(c.want)) {
@@ -106,17 +107,18 @@ func TestOutputGate(t *testing.T) {
 	}
 }
 
-// keysOf puts keys in the place of k, other and far that are where those are to be.
+// expandKeys replaces the placeholders other and far with keys on the intended nodes.
 func nodeKeyCount(commands string) string {
 	return strings.NewReplacer("other", "{k}2", "far", "{a}1").Replace(commands)
 }
 
-// gated makes a change at the first node, looks at what becomes of it from another, and returns what it sees.
+// observeGated makes a change on the first node while commits are blocked, sends probe to the node at, and returns the
+// reply.
 func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, change, probe string, waits bool, want string) string {
 	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, at)
 	writer.send("FLUSHALL")
 	writer.read("", "+OK ", longTimeout)
-	awaitSagas(t, nodes) // whose last record would else be one that is not safe
+	awaitSagas(t, nodes) // otherwise their final records would be uncommitted
 	switch {
 	case strings.Contains(change, "PUBLISH"):
 		reader.send("SUBSCRIBE ch")
@@ -124,13 +126,13 @@ func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, cha
 	case probe == "":
 		reader.send("BLPOP k 0")
 	}
-	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // never says that anything is safe
+	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // this reader never commits anything
 	defer r.Close()
 	writer.send(change)
 	for end := time.Now().Add(longTimeout); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
 	}
 	if got := writer.read("", "never", quietPeriod); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""), " ") {
-		t.Errorf("the change was answered before it was safe: %q", got)
+		t.Errorf("write was acknowledged before it was committed: %q", got)
 	}
 	if probe != "" {
 		reader.send(probe)
@@ -140,14 +142,14 @@ func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, cha
 	}
 	got := reader.read("", "never", quietPeriod)
 	if strings.HasSuffix(got, want) {
-		t.Errorf("%q has left before it was safe", got)
+		t.Errorf("%q was sent before the change was committed", got)
 	}
-	r.Close() // and so everything is
+	r.Close() // commits everything
 	return reader.read(got, want, longTimeout)
 }
 
-// TestUnsafeLogStopsClients: while much of the log is not safe, clients that write are not read,
-// and later they go on.
+// TestUncommittedLogAppliesBackpressure verifies that writing clients are not read while too much of the log is
+// uncommitted, and that they resume afterwards.
 func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	const values, limit = 160, 64 << 20
@@ -166,12 +168,12 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 		}()
 		for end := time.Now().Add(longTimeout); g.Log().Last() < limit; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatal("the client does not get far")
+				t.Fatal("timed out waiting for the log to reach the limit")
 			}
 		}
 		time.Sleep(quietPeriod)
 		if last := g.Log().Last(); last > limit+8<<20 {
-			t.Errorf("portable=%v: %d bytes of records are not safe", portable, last)
+			t.Errorf("portable=%v: %d bytes of uncommitted records exceed the limit", portable, last)
 		}
 		r.Close()
 		if got := c.read("", strings.Repeat("+OK ", values), longTimeout); got != strings.Repeat("+OK ", values) {
@@ -180,8 +182,8 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	}
 }
 
-// TestLogIsTheData: copies of shards that are given nothing but the logs' records are equal to
-// them, whatever way commands have gone.
+// TestReplayingLogReproducesShards verifies that applying only the log records yields exact copies of the shards,
+// however the commands were routed.
 func TestReplayingLogReproducesShards(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "1ms")
 	const shards = 6
@@ -248,7 +250,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	}
 }
 
-// sagas returns how many parts of sagas the shards of a node have.
+// activeSagas returns the number of saga branches on a node's shards.
 func activeSagas(g *server.Gateway) (n int) {
 	for _, h := range g.Node.Env.Shards {
 		has := make(chan int)
@@ -258,18 +260,18 @@ func activeSagas(g *server.Gateway) (n int) {
 	return n
 }
 
-// sagasEnd waits until no shard takes part in a saga: they commit behind the reply.
+// awaitSagas waits until no shard takes part in a saga. Sagas commit after the client has its reply.
 func awaitSagas(t *testing.T, nodes []*server.Gateway) {
 	for _, g := range nodes {
 		for end := time.Now().Add(longTimeout); activeSagas(g) > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatal("a saga does not end")
+				t.Fatal("timed out waiting for sagas to finish")
 			}
 		}
 	}
 }
 
-// writeAnything sends commands that change few keys in many ways. Errors are part of it.
+// writeRandom sends a wide mix of write commands for a small set of keys. Some of them are expected to fail.
 func writeRandom(ctx context.Context, c *redis.Client, r *rand.Rand) {
 	commands := []string{
 		"SET s%d %d", "INCR n%d", "APPEND s%d x%d", "SETRANGE s%d %d yy", "MSET s%d 1 s%d 2 n%d 3", "DEL s%d l%d h%d", "RENAME s%d s%d", "COPY s%d s%d",

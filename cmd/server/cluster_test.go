@@ -12,8 +12,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// troupe starts n nodes in this process that share their shards by a directory that
-// never changes.
+// startStaticCluster starts n in-process nodes that share a fixed topology and have no catalog.
 func startStaticCluster(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
 	d := &topology.Topology{
@@ -54,7 +53,7 @@ func startStaticCluster(t testing.TB, n, shards int, portable bool) (nodes []*se
 		for _, m := range d.Members {
 			for deadline := time.Now().Add(10 * time.Second); !g.Connected(m.Number); time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
-					t.Fatalf("no stream to node %d", m.Number)
+					t.Fatalf("timed out waiting for a connection to node %d", m.Number)
 				}
 			}
 		}
@@ -152,7 +151,7 @@ func TestSagasAcrossNodes(t *testing.T) {
 		}
 	}
 	if len(seen) != 21 {
-		t.Errorf("SCAN found %d keys", len(seen))
+		t.Errorf("SCAN found %d keys, want 21", len(seen))
 	}
 	if err := clients[2].FlushAll(ctx).Err(); err != nil {
 		t.Fatal(err)
@@ -189,7 +188,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 				t.Fatalf("served %q, want %s %d", v, key, i)
 			}
 		case <-time.After(10 * time.Second):
-			t.Fatalf("nobody is served at %s", key)
+			t.Fatalf("timed out waiting to be served from %s", key)
 		}
 	}
 	for i, want := range []string{"a", "b"} {
@@ -206,7 +205,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 		}
 	}
 	if n := clients[0].DBSize(ctx).Val(); n != 2 {
-		t.Errorf("%d keys are left", n)
+		t.Errorf("%d keys remain, want 2", n)
 	}
 }
 
@@ -240,7 +239,7 @@ func info(t testing.TB, c *redis.Client, field string) (n int64) {
 			return n
 		}
 	}
-	t.Fatalf("INFO has no %s", field)
+	t.Fatalf("INFO has no field %s", field)
 	return 0
 }
 

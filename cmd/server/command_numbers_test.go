@@ -10,9 +10,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestCommandNumbers: nodes of all versions know commands by their numbers. So a line of
-// testdata/numbers.txt is never changed or taken away, whatever becomes of its command; a
-// new command gets a new line at the end.
+// TestCommandNumbers guards the numbers by which nodes of all versions identify commands. Lines in testdata/numbers.txt
+// must never be changed or removed, even if their command is. A new command gets a new line at the end.
 func TestCommandNumbers(t *testing.T) {
 	text, err := os.ReadFile("testdata/numbers.txt")
 	if err != nil {
@@ -22,7 +21,7 @@ func TestCommandNumbers(t *testing.T) {
 	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		name, number := "", uint16(0)
 		if _, err := fmt.Sscan(line, &number, &name); err != nil || number <= last || numbers[name] != 0 {
-			t.Fatalf("line %d is %q: numbers grow, and a name has one", i+1, line)
+			t.Fatalf("line %d is %q: numbers must increase and names must be unique", i+1, line)
 		}
 		numbers[name], last = number, number
 	}
@@ -37,10 +36,10 @@ func TestCommandNumbers(t *testing.T) {
 	for _, info := range g.Node.Table.All() {
 		switch n := numbers[info.FullName]; {
 		case n == 0:
-			t.Errorf("%s is new: its row needs Number: %d, and testdata/numbers.txt the line \"%[2]d %[1]s\" at its end", info.FullName, next)
+			t.Errorf(`%s is new: set Number: %d in its spec, and append the line "%[2]d %[1]s" to testdata/numbers.txt`, info.FullName, next)
 			next++
 		case info.Spec.Number != n:
-			t.Errorf("%s has the number %d for ever, and its row has %d", info.FullName, n, info.Spec.Number)
+			t.Errorf("%s must keep number %d, but its spec has %d", info.FullName, n, info.Spec.Number)
 		}
 	}
 }

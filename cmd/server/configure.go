@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// configure makes the node's settings from what it is started with, once its
-// address is known, and sees to it that sessions and shards obey changes.
+// configure builds the node's runtime settings from cfg and arranges for later changes to reach sessions and shards.
+// The listeners must already be open.
 func (g *Gateway) configure(cfg *Config, loops int) error {
 	g.Server.SetPorts(g.listeners.clientAddr.Port, g.listeners.clusterModeAddr.Port, cfg.ClusterEnabled)
 	g.Server.Ports.Secure.TLS, g.Server.Ports.ClusterMode.TLS = g.listeners.TLSPort != 0, g.listeners.ClusterModeTLS
@@ -27,11 +27,11 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	applier := &settingsApplier{Gateway: g, level: cfg.Level, reservedFiles: g.files.reserved()}
 	clients := applier.ClientCapacity(int64(cfg.MaxClients))
 	if clients < 1 {
-		return fmt.Errorf("this process may have %d files open, and needs %d and one for each client: raise `ulimit -n`",
+		return fmt.Errorf("the open file limit is %d, but the node needs %d plus one per client: raise `ulimit -n`",
 			openFileLimit(0), applier.reservedFiles)
 	}
 	if clients < int64(cfg.MaxClients) {
-		cfg.Logger.Warn("maxclients is lower than asked for, as each client takes a file: raise `ulimit -n`",
+		cfg.Logger.Warn("maxclients reduced to fit the open file limit; raise `ulimit -n`",
 			"maxclients", clients, "asked", cfg.MaxClients, "files", openFileLimit(0), "needed", int64(cfg.MaxClients)+applier.reservedFiles)
 	}
 	initial := map[string]string{
@@ -72,21 +72,21 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 			return fmt.Errorf("--%w", err)
 		}
 	}
-	if store.Value("tls-cluster") == "yes" { // MIGRATE speaks TLS then, as in Redis
+	if store.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis
 		g.Node.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return certs.ClientConfig(store.Value) })
 	}
 	return cfg.Users.apply(g.Server)
 }
 
-// machine is a node to its settings.
+// settingsApplier applies configuration changes to a running node. It implements config.Node.
 type settingsApplier struct {
 	*Gateway
 	tls           certs.Options
-	level         *slog.LevelVar // nil: the log's level cannot be changed
-	reservedFiles int64          // files that are not for clients
+	level         *slog.LevelVar // nil if the log level cannot be changed
+	reservedFiles int64          // file descriptors that are not available to clients
 }
 
-// Clients implements settings.Machine.
+// ClientCapacity implements config.Node.
 func (a *settingsApplier) ClientCapacity(n int64) int64 {
 	return min(n, openFileLimit(n+a.reservedFiles)-a.reservedFiles)
 }
@@ -130,10 +130,9 @@ func (a *settingsApplier) Apply(s *config.Snapshot) {
 	g.ticks.memory.broadcast(g, false)
 }
 
-// backlog is how many connections may wait to be accepted: Go asks for as many
-// as the system allows.
+// listenBacklog returns the length of the accept queue. Go always requests the system maximum.
 func listenBacklog() int {
-	const fallback = 128 // what Go takes where the system does not tell
+	const fallback = 128 // Go's default if the system maximum is unknown
 	text, err := os.ReadFile("/proc/sys/net/core/somaxconn")
 	if err != nil {
 		return fallback

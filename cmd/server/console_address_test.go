@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestConsoleAddressesAreInTheCatalog checks that a node knows the consoles of the others without polling them.
+// TestConsoleAddressesAreInTheCatalog verifies that a node knows the console ports of the others without polling them.
 func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 	configs := bootstrapConfigs(t, 2)
 	ports, err := freeport.Find(len(configs))
@@ -23,16 +23,16 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 		t.Cleanup(g.Stop)
 	}
 	for i, c := range clients {
-		eventually(t, "both nodes", func() bool { return len(nodes[i].Node.Env.Topology.Load().Members) == 2 })
+		eventually(t, "both nodes to join", func() bool { return len(nodes[i].Node.Env.Topology.Load().Members) == 2 })
 		for _, n := range status(t, c).Nodes {
 			if want := ports[n.Name[1]-'1']; n.ConsolePort != want {
-				t.Errorf("the console of %s is at port %d, want %d", n.Name, n.ConsolePort, want)
+				t.Errorf("console port of %s is %d, want %d", n.Name, n.ConsolePort, want)
 			}
 		}
 	}
 	origin, other := "http://"+nodes[0].ConsoleAddr().String(), "http://"+nodes[1].ConsoleAddr().String()
 	code, text := fetch(t, "POST", other+"/run", `{"line":"PING"}`, "Origin", origin, "Sec-Fetch-Site", "same-site")
 	if code != http.StatusOK {
-		t.Errorf("the page of one node cannot continue on the other: %d %s", code, text)
+		t.Errorf("request from one node's console to another failed: %d %s", code, text)
 	}
 }

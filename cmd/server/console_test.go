@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// paged starts a node with a page.
+// startWithConsole starts a node with a console and returns the console's base URL.
 func startWithConsole(t *testing.T, pass string) (g *server.Gateway, base string) {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.RequirePass, cfg.Logger = 0, 1, pass, slog.New(slog.DiscardHandler)
@@ -27,7 +27,7 @@ func startWithConsole(t *testing.T, pass string) (g *server.Gateway, base string
 	return g, "http://" + g.ConsoleAddr().String()
 }
 
-// fetch returns the status and the text of a reply.
+// fetch sends an HTTP request and returns the response's status code and body.
 func fetch(t *testing.T, method, url, body string, headers ...string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -51,7 +51,7 @@ func fetch(t *testing.T, method, url, body string, headers ...string) (int, stri
 	return got.StatusCode, string(text)
 }
 
-// TestConsoleCommands: the page may look, and change things only once it was unlocked.
+// TestConsoleCommands verifies that the console allows reads, and allows writes only after it is unlocked.
 func TestConsoleCommands(t *testing.T) {
 	_, base := startWithConsole(t, "")
 	for _, c := range []struct{ order, want string }{
@@ -78,7 +78,7 @@ func TestConsoleCommands(t *testing.T) {
 	}
 }
 
-// TestConsoleRefusesAllWrites: until the page is unlocked, no command with the flag write runs.
+// TestConsoleRefusesAllWrites verifies that a locked console runs no command that has the write flag.
 func TestConsoleRefusesAllWrites(t *testing.T) {
 	g, base := startWithConsole(t, "")
 	for _, info := range g.Server.Table.All() {
@@ -89,41 +89,41 @@ func TestConsoleRefusesAllWrites(t *testing.T) {
 		for len(args) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
 			args = append(args, "1")
 		}
-		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got, "this page is read only") {
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got, "the console is read-only") {
 			t.Errorf("%v: %s", args, got)
 		}
 	}
 }
 
-// TestConsoleGuard: who may not connect as a client sees no keys either.
+// TestConsoleAccessControl verifies that the console shows no keys to anyone who could not connect as a client.
 func TestConsoleAccessControl(t *testing.T) {
 	_, base := startWithConsole(t, "")
 	if code, _ := fetch(t, "GET", base+"/view", "", "Host", "evil.example"); code != http.StatusForbidden {
-		t.Errorf("a name that somebody points at this machine: %d", code)
+		t.Errorf("request with a foreign Host header: got status %d, want 403", code)
 	}
 	if code, _ := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Origin", "http://evil.example", "Sec-Fetch-Site", "cross-site"); code != http.StatusForbidden {
-		t.Errorf("a command from another page: %d", code)
+		t.Errorf("cross-site command: got status %d, want 403", code)
 	}
 	_, base = startWithConsole(t, "secret")
 	for _, path := range []string{"/view", "/live", "/past?step=1", "/log", "/commands"} {
 		if code, _ := fetch(t, "GET", base+path, ""); code != http.StatusUnauthorized {
-			t.Errorf("%s without a login: %d", path, code)
+			t.Errorf("%s without a login: got status %d, want 401", path, code)
 		}
 	}
-	for _, path := range []string{"/metrics", "/health", "/ready"} { // as Prometheus and Kubernetes ask
+	for _, path := range []string{"/metrics", "/health", "/ready"} { // Prometheus and Kubernetes do not log in
 		if code, text := fetch(t, "GET", base+path, ""); code != http.StatusOK {
 			t.Errorf("%s: %d %s", path, code, text)
 		}
 	}
 	if code, _ := fetch(t, "POST", base+"/login", `{"password":"wrong"}`); code != http.StatusForbidden {
-		t.Errorf("a wrong password: %d", code)
+		t.Errorf("wrong password: got status %d, want 403", code)
 	}
 	_, text := fetch(t, "POST", base+"/login", `{"password":"secret"}`)
 	var in struct{ Token string }
 	if err := json.Unmarshal([]byte(text), &in); err != nil || in.Token == "" {
 		t.Fatalf("%v: %s", err, text)
 	}
-	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK || !strings.Contains(text, "Ready, and still empty") {
+	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK || !strings.Contains(text, "The cluster is ready and empty") {
 		t.Errorf("logged in: %d %s", code, text)
 	}
 	if _, text := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Authorization", "Bearer "+in.Token); !strings.Contains(text, "(integer) 0") {
@@ -133,13 +133,13 @@ func TestConsoleAccessControl(t *testing.T) {
 		if code, _ := fetch(t, "POST", base+"/login", fmt.Sprintf(`{"password":"%d"}`, i)); code == http.StatusTooManyRequests {
 			break
 		} else if i > 100 {
-			t.Fatal("passwords can be tried without end")
+			t.Fatal("login attempts are not rate limited")
 		}
 	}
 }
 
-// TestHotKeys: who is asked for most is known without anybody's asking, wherever it stands in a pipeline; and so is which
-// key takes long.
+// TestHotKeys verifies that the most frequently used key is detected automatically, at any position in a pipeline, and
+// so is a key whose commands are slow.
 func TestHotKeys(t *testing.T) {
 	g, base := startWithConsole(t, "")
 	c := dialRaw(t, g)
@@ -154,7 +154,7 @@ func TestHotKeys(t *testing.T) {
 			if _, text := fetch(t, "GET", base+"/view", ""); strings.Contains(text, want) {
 				return
 			} else if time.Now().After(end) {
-				t.Fatalf("%s is not there: %s", name, text)
+				t.Fatalf("%s is not reported as hot: %s", name, text)
 			}
 		}
 	}
@@ -168,7 +168,7 @@ func TestHotKeys(t *testing.T) {
 	})
 }
 
-// TestNames: which names take the memory is known after one walk, exactly.
+// TestKeyPatterns verifies that one scan yields exact key counts for each name pattern.
 func TestKeyPatterns(t *testing.T) {
 	g, base := startWithConsole(t, "")
 	c := dialRaw(t, g)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// Knowing the password must not be enough to make a token, because forged tokens do not count as failed logins.
+// Knowing the password must not be enough to forge a token, because forged tokens do not count as failed logins.
 func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 	t.Parallel()
 	start := func(secretText string) (base string) {

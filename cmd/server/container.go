@@ -17,13 +17,13 @@ func ContainerMemoryLimit() (int64, error) {
 	case errors.Is(err, memlimit.ErrNoLimit), errors.Is(err, memlimit.ErrNoCgroup), errors.Is(err, memlimit.ErrCgroupsNotSupported):
 		return 0, nil
 	case err != nil:
-		return 0, fmt.Errorf("read the memory limit of the control group: %w", err)
+		return 0, fmt.Errorf("read the cgroup memory limit: %w", err)
 	}
 	return int64(min(limit, math.MaxInt64)), nil
 }
 
-// How a container's memory is divided by default. What is not given to data is headroom for overhead, fragmentation and
-// garbage on Go's heap.
+// These constants divide a container's memory by default. Memory that is not assigned to data is headroom for overhead,
+// fragmentation and garbage on the Go heap.
 const (
 	containerDataPercent = 70
 	// minContainerHeadroom covers the overhead that does not depend on the amount of data: the program itself and the
@@ -45,7 +45,7 @@ func memorySettings(cfg *Config) map[string]string {
 	}
 	percent := limit / 100
 	data := max(min(percent*containerDataPercent, limit-minContainerHeadroom), percent*minContainerDataPercent)
-	cfg.Logger.Info("maxmemory is derived from the container's memory limit", "maxmemory", data, "container_limit", limit)
+	cfg.Logger.Info("maxmemory derived from the container memory limit", "maxmemory", data, "container_limit", limit)
 	return map[string]string{
 		"maxmemory":         strconv.FormatInt(data, 10),
 		"maxmemory-clients": strconv.FormatInt(percent*containerClientsPercent, 10),

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestSizeOfTheCluster: a client's DBSIZE counts what was written before it in its pipeline, and nothing behind it, on
+// TestPipelinedDBSize verifies that DBSIZE counts the earlier writes in its pipeline and none of the later ones, on
 // whichever nodes the keys are.
 func TestPipelinedDBSize(t *testing.T) {
 	for _, portable := range []bool{false, true} {
@@ -36,7 +36,8 @@ func TestPipelinedDBSize(t *testing.T) {
 	}
 }
 
-// TestSizeIsOfOneMoment: while keys come and go in pairs, on different nodes, their number is even.
+// TestDBSizeIsAtomic verifies that DBSIZE is always even while keys on different nodes are created and deleted in
+// pairs.
 func TestDBSizeIsAtomic(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -65,7 +66,7 @@ func TestDBSizeIsAtomic(t *testing.T) {
 	writers.Wait()
 }
 
-// TestScanTogether: clients of three nodes walk over all keys side by side.
+// TestConcurrentScans verifies that concurrent scans on three nodes each find all keys.
 func TestConcurrentScans(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -91,7 +92,7 @@ func TestConcurrentScans(t *testing.T) {
 					}
 				}
 				if len(found) != 300 {
-					t.Errorf("a walk has found %d keys of 300", len(found))
+					t.Errorf("a scan found %d of 300 keys", len(found))
 				}
 			}
 		})

@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// TestCallsAreSentWhole: a command on several keys, or a script, whose keys are all on one
-// other node is carried out there in one step. What cannot be is done as a saga, once.
+// TestCallsAreDelegated verifies that a multi-key command or script whose keys are all on one other node runs there in
+// a single step. A call that cannot do so runs exactly once, as a saga.
 func TestCallsAreDelegated(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
@@ -27,11 +27,11 @@ func TestCallsAreDelegated(t *testing.T) {
 			return h.Engine.Commands
 		}
 		other := 0
-		for key := "x"; ; key += "x" { // on another node than the limiter
+		for key := "x"; ; key += "x" { // find a key on a different node than "limiter"
 			if shard := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
 				expect(t, clients[0], "OK", "SET", key, 0)
 				for i, c := range clients {
-					// A script finds a key that it has not named, on another node.
+					// The script accesses an undeclared key on another node.
 					expect(t, c, fmt.Sprint(i+1), "EVAL", "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", 1, "limiter", key)
 					other++
 				}
@@ -42,13 +42,13 @@ func TestCallsAreDelegated(t *testing.T) {
 			before := commands()
 			expect(t, c, fmt.Sprint(other+i+1), "EVAL", incr, 1, "limiter")
 			if ran := commands() - before; ran != 1 {
-				t.Errorf("a script with one command at node %d has run %d at its key's shard", i+1, ran)
+				t.Errorf("a one-command script sent to node %d ran %d commands on its shard", i+1, ran)
 			}
 			expect(t, c, "OK", "MSET", "{limiter}a", i, "{limiter}b", i)
 			expect(t, c, fmt.Sprintf("[%d %d nil]", i, i), "EVAL", "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]), 'nil'}", 2, "{limiter}a", "{limiter}b")
 			expect(t, c, "1", "RPUSH", "{limiter}queue", i)
 			expect(t, c, fmt.Sprint(i), "RPOPLPUSH", "{limiter}queue", "{limiter}done")
-			// The connection's own commands need the node that it is at.
+			// Connection-level commands must run on the client's node.
 			expect(t, c, fmt.Sprint(10*i+1), "EVAL", "redis.call('PUBLISH', 'news', 'x') return redis.call('INCRBY', KEYS[1], ARGV[1])", 1, fmt.Sprint("{limiter}", i), 10*i+1)
 			expect(t, c, "ERR numkeys should be greater than 0", "SINTERCARD", "x", "{limiter}a")
 		}
@@ -60,8 +60,8 @@ func TestCallsAreDelegated(t *testing.T) {
 	})
 }
 
-// TestCallsAreCountedWhereTheClientIs: INFO has what a script or a transaction has called and what has failed there, whichever
-// node has run it.
+// TestCallsAreCountedOnClientNode verifies that INFO on the client's node counts the commands and errors of scripts and
+// transactions, no matter which node ran them.
 func TestCallsAreCountedOnClientNode(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")

@@ -24,25 +24,26 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// closedFile in a node's --dir has the incarnation of the last process that made all of its log durable before it ended.
+// cleanShutdownFile is a file in --dir that records the last incarnation that synced its entire log before it exited.
 const cleanShutdownFile = "closed"
 
-// power is what a node with a disk does so that its cluster survives a loss of power. It is the marks.Disk.
+// durability is the part of a node's storage that lets the cluster recover from a power loss. It takes part in recovery
+// points and checkpoints newly promoted shards. It implements recovery.Disk.
 type durability struct {
-	s        *storage // nil: there is no disk
-	g        *Gateway // nil: the node is no member yet
+	s        *storage // nil if the node has no on-disk log
+	g        *Gateway // nil until the node is a member
 	options  persist.Options
 	recovery recovery.Node
 	flusher  recovery.Flusher
 
-	incarnation uint64 // of this process, once it is a member
+	incarnation uint64 // set once the node is a member
 	truncatedAt uint64 // see catalog.Restart
 
-	layout        atomic.Uint64 // that the node follows
-	checkpointing atomic.Int32  // calls of secure
+	layout        atomic.Uint64 // layout version of the last applied topology
+	checkpointing atomic.Int32  // unfinished calls to checkpointPromoted
 }
 
-// begin is called before the disk is read.
+// init must be called before the data directory is loaded.
 func (dur *durability) init(s *storage) {
 	dur.s, dur.recovery.Log = s, s.log
 	if name := clock.BootID(); name != "" {
@@ -51,7 +52,7 @@ func (dur *durability) init(s *storage) {
 	}
 }
 
-// join is called when the node is a member, and returns how it keeps its copies.
+// join is called once the node is a member. It returns the options for storing replicas on disk.
 func (dur *durability) join(g *Gateway) replication.DiskOptions {
 	dur.g, dur.recovery.Disk, dur.recovery.Catalog = g, dur, cluster.RecoveryPoints{Cluster: g.member.Cluster}
 	if dur.flusher.Flush = dur.flush; dur.s == nil {
@@ -66,7 +67,8 @@ func (dur *durability) join(g *Gateway) replication.DiskOptions {
 	}
 }
 
-// recall keeps what the disk has of shards that this node has lent, so that only their changes need to come back.
+// retainHandedOffShards keeps the on-disk data of the shards that this node handed off for a graceful restart, so that
+// only the changes made since then have to be sent back.
 func (dur *durability) retainHandedOffShards() {
 	if dur.s == nil {
 		return
@@ -85,7 +87,8 @@ func (dur *durability) retainHandedOffShards() {
 
 func (dur *durability) policy() persist.Policy { return syncPolicies[dur.s.settings.Load().Sync] }
 
-// follow brings the data of shards to the disk that this node has taken over with a copy since before: the log has their changes only.
+// applyTopology starts checkpointing the shards that were promoted on this node between before and d. They need a
+// checkpoint because their data came from a replica, so the node's own log holds only later changes.
 func (dur *durability) applyTopology(before, d *topology.Topology) {
 	if dur.s == nil {
 		return
@@ -103,10 +106,11 @@ func (dur *durability) applyTopology(before, d *topology.Topology) {
 	dur.layout.Store(d.LayoutVersion())
 }
 
-// secureAgain is after what time checkpoints of shards that were taken over are tried again.
+// checkpointRetryDelay is the delay before a failed checkpoint of promoted shards is retried.
 const checkpointRetryDelay = 10 * time.Second
 
-// secure makes checkpoints of shards that have been told to open.
+// checkpointPromoted waits for the promoted shards to open and then checkpoints them. It retries until it succeeds or
+// the node stops.
 func (dur *durability) checkpointPromoted(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
 	opened.Add(len(promoted))
@@ -120,7 +124,7 @@ func (dur *durability) checkpointPromoted(promoted []*shard.Handle) {
 			return
 		}
 		if dur.s.ctx.Err() == nil {
-			dur.s.logger.Error("shards that this node has taken over are not on its disk yet", "error", err)
+			dur.s.logger.Error("cannot checkpoint promoted shards; will retry", "error", err)
 		}
 		select {
 		case <-dur.s.ctx.Done():
@@ -129,14 +133,14 @@ func (dur *durability) checkpointPromoted(promoted []*shard.Handle) {
 	}
 }
 
-// secured is partner.Disk.Secured.
+// shardsDurable implements replication.DiskOptions.ShardsDurable.
 func (dur *durability) shardsDurable(layout uint64) bool {
 	d := dur.g.Node.Env.Topology.Load()
 	closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 	return dur.layout.Load() == layout && dur.checkpointing.Load() == 0 && !slices.ContainsFunc(dur.g.Node.Env.Shards, closed)
 }
 
-// Marked implements marks.Disk.
+// RecoveryPointsEnabled implements recovery.Disk.
 func (dur *durability) RecoveryPointsEnabled() bool {
 	return dur.s != nil && dur.policy() == persist.EverySecond
 }
@@ -146,20 +150,20 @@ func (dur *durability) Ready(process topology.IncarnationID, layout uint64) bool
 	return dur.s != nil && dur.g.Node.Env.Incarnation() == process && dur.shardsDurable(layout)
 }
 
-// Keep implements marks.Disk.
+// SyncTo implements recovery.Disk.
 func (dur *durability) SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
-	dur.s.logger.Debug("the log is made durable", "position", m.PositionOf(dur.g.Node.Env.Incarnation()).Position)
+	dur.s.logger.Debug("syncing log for recovery point", "position", m.PositionOf(dur.g.Node.Env.Incarnation()).Position)
 	if err := dur.s.sync(); err != nil {
 		return false, err
 	}
 	return dur.s.replication.Sync(ctx, m)
 }
 
-// flush is marks.Flusher.Flush.
+// flush implements recovery.Flusher.Flush.
 func (dur *durability) flush() recovery.Durability {
 	durable, err := recovery.Flush(dur.g.storage.ctx, cluster.RecoveryPoints{Cluster: dur.g.member.Cluster}, dur.g.Node.Env.Topology.Load())
 	if err != nil {
-		dur.g.log.Debug("changes cannot be made durable yet", "error", err)
+		dur.g.log.Debug("cannot make changes durable yet", "error", err)
 	}
 	return durable
 }
@@ -167,7 +171,7 @@ func (dur *durability) flush() recovery.Durability {
 // Flusher implements session.Flushing.
 func (m *member) Flusher() *recovery.Flusher { return &m.g.storage.durability.flusher }
 
-// close closes the store, and notes that the log of this process is complete.
+// close closes the store and, if that succeeds, records a clean shutdown for this incarnation.
 func (dur *durability) close() error {
 	if err := errors.Join(dur.s.sync(), dur.s.store.Close()); err != nil || dur.incarnation == 0 {
 		return err
@@ -180,21 +184,21 @@ func (dur *durability) close() error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// Restart implements cluster.Disk.
+// RestartInfo implements cluster.Disk.
 func (s *storage) RestartInfo() catalog.RestartInfo {
-	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // without it no process is known to have closed its log
+	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // a missing file means no known clean shutdown
 	closed, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return catalog.RestartInfo{ReplicaLogs: replication.StoredReplicas(filepath.Join(s.dir, replicasDir)), BootID: s.durability.recovery.Boot, CleanShutdown: closed, TruncatedAt: s.durability.truncatedAt}
 }
 
-// Handed implements cluster.Disk.
+// ClaimSwitchoverShards implements cluster.Disk.
 func (s *storage) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error {
 	all, err := replication.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), by, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range all { // the order has no effect
+	for i, d := range all { // iteration order does not matter
 		if old, ok := s.restored.Shards[i]; ok {
 			old.KS.Close()
 		}
@@ -204,7 +208,7 @@ func (s *storage) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[in
 	return errors.Join(err, s.sync())
 }
 
-// Rewind implements cluster.Disk. It reads all data again.
+// Truncate implements cluster.Disk. If it truncates the log, it reloads all data.
 func (s *storage) Truncate(position uint64) error {
 	s.mu.Lock()
 	store, end := s.store, s.log.Last()

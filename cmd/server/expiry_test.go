@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestTickGoesOn: while its budget lasts, one tick removes all keys whose time has come and frees all that was deleted. One
-// turn for each shard would take 4,000 keys a second.
+// TestTickUsesItsWholeBudget verifies that a single tick removes all expired keys and frees all deleted values if its
+// time budget allows. One round per shard and tick would only handle 4,000 keys a second.
 func TestTickUsesItsWholeBudget(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 1, 2, false)
 	c := clients[0]
@@ -19,11 +19,12 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 	expect(t, c, "1", "UNLINK", "set")
 	nodes[0].Node.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
 	if got := fmt.Sprint(info(t, c, "expired_keys"), info(t, c, "lazyfree_pending_objects")); got != "20000 0" {
-		t.Errorf("keys that have expired, and values that are not freed: %s", got)
+		t.Errorf("expired keys and pending lazy frees: got %s, want 20000 0", got)
 	}
 }
 
-// TestCopiesAreFreed: after FLUSHALL the copies give their memory back too, though nothing is written any more.
+// TestReplicasFreeMemoryAfterFlush verifies that replicas release their memory after FLUSHALL, even if no further
+// writes arrive.
 func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	configs := bootstrapConfigs(t, 2)
 	for i := range configs {
@@ -31,7 +32,7 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	}
 	_, clients := maxIdleChunks(t, configs)
 	const much = 1 << 20
-	for batch := range 60 { // far more keys a shard than one record frees
+	for batch := range 60 { // far more keys per shard than applying one record frees
 		args := []any{"MSET"}
 		for i := range 1000 {
 			args = append(args, batch*1000+i, strings.Repeat("x", 100))
@@ -40,5 +41,5 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	}
 	eventually(t, "a copy", func() bool { return info(t, clients[0], "troupe_replica_memory") > much })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "an empty copy", func() bool { return info(t, clients[0], "troupe_replica_memory") < much/100 })
+	eventually(t, "the replica to be freed", func() bool { return info(t, clients[0], "troupe_replica_memory") < much/100 })
 }

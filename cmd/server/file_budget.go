@@ -5,8 +5,9 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// File descriptors are divided up when the node starts, and every listener keeps to its share. Clients get what is left,
-// which lowers maxclients if necessary. So no number of connections can take the files that the disk and peers need.
+// File descriptors are budgeted at startup, and every listener stays within its share. Clients get the remainder, which
+// lowers maxclients if necessary. As a result, no number of connections can exhaust the descriptors needed for the disk
+// and for peers.
 
 const (
 	// nodeFiles is for listeners, snapshots, and connections to Redis servers and webhooks.
@@ -15,11 +16,11 @@ const (
 	loopFiles = 2
 	// diskFiles is for log segments, checkpoints, the catalog, and the logs of other nodes.
 	diskFiles = 64
-	// likelyPeers is for how many other nodes files are kept free, and peerFiles is how many each takes beside its
-	// streams: for messages, gossip and replication, both ways.
+	// expectedPeers is the number of other nodes that descriptors are reserved for. peerFiles is how many each of them
+	// needs in addition to its peer connections: for control messages, gossip and replication, in both directions.
 	expectedPeers = 16
 	peerFiles     = 8
-	// The console and TLS handshakes each get 1/listenerPart of the process's limit, within these bounds.
+	// The console and TLS handshakes each get 1/listenerFileDivisor of the process's limit, within these bounds.
 	listenerFileDivisor   = 16
 	minListenerConns      = 8
 	maxConsoleConnections = 512
@@ -32,13 +33,13 @@ type fileBudget struct {
 	handshakes int // client connections in their TLS handshake
 }
 
-// planFiles returns the budget of a node whose listeners are open.
+// planFileBudget returns the node's file descriptor budget. The listeners must already be open.
 func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 	b := fileBudget{node: nodeFiles + loops*loopFiles}
 	if g.storage.dir != "" {
 		b.node += diskFiles
 	}
-	if cfg.Cluster != nil { // each event loop has a stream to each other node, and that node's loops to this one
+	if cfg.Cluster != nil { // each event loop has an outbound and an inbound connection per peer
 		b.node += expectedPeers * (2*loops + peerFiles)
 		b.node += 3 * auth.MaxPending() // unauthenticated connections to the gossip, actor and peer ports
 	}
@@ -52,6 +53,6 @@ func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 	return b
 }
 
-// reserved returns how many files are not for clients. Up to half of the console's connections run a command, for which
-// they open a connection to the node.
+// reserved returns the number of descriptors that are not available to clients. It allows for up to half of the
+// console's connections running a command, each of which opens a connection to the node.
 func (b fileBudget) reserved() int64 { return int64(b.node + b.console + b.console/2 + b.handshakes) }

@@ -4,6 +4,6 @@ package server
 
 import "math"
 
-// openFiles returns how many files this process may have open: the system does not
-// tell, and refuses what is too much.
+// openFileLimit returns the process's open file limit. The limit cannot be queried on this platform, so it is reported
+// as unlimited and enforcement is left to the OS.
 func openFiles(int64) int64 { return math.MaxInt64 }

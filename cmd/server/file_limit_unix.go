@@ -7,18 +7,17 @@ import (
 	"syscall"
 )
 
-// openFiles returns how many files this process may have open, after it has asked the
-// system for as many as need, if that is more.
+// openFileLimit returns the process's open file limit. If the limit is below need, it first tries to raise it.
 func openFileLimit(need int64) int64 {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
-		return math.MaxInt64 // nothing is known: the system refuses what is too much
+		return math.MaxInt64 // the limit is unknown, so leave enforcement to the OS
 	}
 	want := uint64(max(need, 0))
 	if limit.Cur >= want {
 		return clampToInt64(limit.Cur)
 	}
-	// Up to the hard limit everybody may go, beyond it only those with special rights.
+	// Raising the hard limit requires privileges, so fall back to raising only the soft limit.
 	for _, next := range []syscall.Rlimit{{Cur: want, Max: max(want, limit.Max)}, {Cur: min(want, limit.Max), Max: limit.Max}} {
 		if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &next) == nil {
 			return clampToInt64(next.Cur)
@@ -27,5 +26,5 @@ func openFileLimit(need int64) int64 {
 	return clampToInt64(limit.Cur)
 }
 
-// bounded is a limit as a number, which may be that for none.
+// clampToInt64 converts a resource limit, which may be RLIM_INFINITY, to an int64.
 func clampToInt64(limit uint64) int64 { return int64(min(limit, math.MaxInt64)) }

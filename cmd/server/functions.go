@@ -20,11 +20,11 @@ func (m *member) SwapFunctions(ctx context.Context, prev, next *script.Functions
 	case err != nil:
 		return false, err
 	}
-	m.g.Node.Env.Scripts.SetFunctions(prev.Version+1, next) // this node's replica may be behind
+	m.g.Node.Env.Scripts.SetFunctions(prev.Version+1, next) // the local copy of the catalog may lag behind
 	return true, nil
 }
 
-// encodeLibraries returns those of next. Of those that have not changed it gives only the names.
+// encodeLibraries encodes the libraries of next. Libraries that are unchanged since prev are encoded by name only.
 func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibrary) {
 	for _, l := range next.Libraries {
 		e := &troupev1.CatalogLibrary{Name: []byte(l.Name)}
@@ -43,7 +43,8 @@ func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibra
 	return all
 }
 
-// adoptFunctions gives the node the catalog's libraries. It compiles nothing, as the node's lease waits for it.
+// applyFunctions installs the catalog's function libraries on this node. It does not compile them, because the node's
+// lease is not valid until it returns.
 func (m *member) applyFunctions(e *catalog.Functions) {
 	scripts := m.g.Node.Env.Scripts
 	prev := scripts.Functions()
@@ -59,7 +60,7 @@ func (m *member) applyFunctions(e *catalog.Functions) {
 	}
 	next, err := script.NewFunctions(libraries)
 	if err != nil {
-		m.g.log.Error("the cluster has libraries of functions that this node does not take", "error", err)
+		m.g.log.Error("cannot install the cluster's function libraries", "error", err)
 		return
 	}
 	scripts.SetFunctions(e.GetVersion(), next)
@@ -76,11 +77,12 @@ func decodeFunctions(all []*troupev1.CatalogFunction) []script.Function {
 	return functions
 }
 
-// readFunctions checks the libraries of the file that was read, before any of its keys are kept.
+// readFunctions validates the function libraries in the loaded RDB file. It runs before any of the file's keys are
+// stored.
 func (rm *rdbManager) readFunctions(forCatalog bool) (err error) {
 	rm.functions, err = rm.g.Node.Env.Scripts.ReadLibraries(rm.content.Libraries)
 	if err == nil && forCatalog && !catalog.LibrariesFit(encodeLibraries(&script.Functions{}, rm.functions)) {
-		err = fmt.Errorf("its libraries of functions have more than %d KiB", catalog.MaxLibraryBytes>>10)
+		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
 	}
 	if err != nil {
 		rm.content.Close()
@@ -89,8 +91,8 @@ func (rm *rdbManager) readFunctions(forCatalog bool) (err error) {
 	return err
 }
 
-// bringFunctions makes the libraries of the file the cluster's, if the node begins with one. Where each change is kept on the
-// disk, libraries that the catalog has are newer, and stay.
+// publishFunctions installs the libraries from the loaded RDB file, if any, for the whole cluster. If the node has an
+// on-disk log and the catalog already holds libraries, those are newer and are kept.
 func (rm *rdbManager) publishFunctions(ctx context.Context) error {
 	scripts, m := rm.g.Node.Env.Scripts, rm.g.member
 	if rm.functions == nil {
@@ -106,7 +108,7 @@ func (rm *rdbManager) publishFunctions(ctx context.Context) error {
 	default:
 		swapped, err := m.SwapFunctions(ctx, prev, rm.functions)
 		if !swapped {
-			return fmt.Errorf("keep the libraries of functions of %s: %w", rm.Path(), cmp.Or[error](err, catalog.StaleEpoch))
+			return fmt.Errorf("store the function libraries from %s: %w", rm.Path(), cmp.Or[error](err, catalog.StaleEpoch))
 		}
 	}
 	return nil

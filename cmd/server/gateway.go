@@ -31,91 +31,92 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Config is what a node is started with.
+// Config is the startup configuration of a node.
 type Config struct {
-	Bind            string // see Binds
+	Bind            string // see BindAddresses
 	Port            int
-	PortExplicit    bool // the port was asked for: never take another
-	ClusterModePort int  // where it is a node of a Redis Cluster, 0: any free one
-	// DerivedPorts lists the ports, by the names of their flags, that are derived from the client port (see
-	// DerivedPort) instead of being taken from this configuration.
+	PortExplicit    bool // Port was set explicitly, so never fall back to another port
+	ClusterModePort int  // port for cluster-mode clients; 0 picks a free port
+	// DerivedPorts lists, by flag name, the ports that are derived from the client port (see DerivedPort) instead of
+	// being taken from this configuration.
 	DerivedPorts []string
-	// ClusterEnabled makes Port one of a Redis Cluster too; without SlotsPort there is no
-	// other.
+	// ClusterEnabled makes Port serve cluster-mode clients. A separate cluster-mode port is then opened only if
+	// ClusterModePort is set.
 	ClusterEnabled bool
 	Shards         int
-	Loops          int // event loops, 0: as many as DefaultLoops says
+	Loops          int // number of event loops; 0 means DefaultLoops
 	Portable       bool
 	ColdKeys       int  // see coordinator.Options
-	DedicatedProcs bool // see netloop.Options
+	DedicatedProcs bool // see eventloop.Options
 	ClientConfig
 	Logger *slog.Logger
-	// Say is told, in words for a person, what the node has done and how far a shutdown is, and Progress what
-	// it waits for while it starts. Both may be nil.
+	// Notify receives human-readable messages about loads, saves and shutdown progress. Progress receives the reason
+	// that startup is waiting. Either may be nil.
 	Notify, Progress func(string)
-	Level            *slog.LevelVar // of Logger, for CONFIG SET loglevel; nil: it stays
+	Level            *slog.LevelVar // level of Logger, for CONFIG SET loglevel; nil if it is fixed
 	Dump             DumpConfig
-	// Streams is the listening socket for the streams of other nodes, nil: there are
-	// none, or Cluster has them.
+	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
+	// from the Cluster configuration.
 	PeerListener *net.TCPListener
-	// StreamTLS is mutual TLS for them, nil: they are plain.
+	// PeerTLS configures mutual TLS for peer connections. If it is nil, they are not encrypted.
 	PeerTLS *PeerTLS
-	// Cluster is how the node takes part in a cluster, nil: it does not.
+	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.
 	Cluster *ClusterConfig
 }
 
-// ConsoleConfig is where the node has its page for people, and what monitoring asks for. With its zero value the node raises no alerts either.
+// ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value
+// disables both, and alerts as well.
 type ConsoleConfig struct {
-	Port     int  // 0: there is none
-	Explicit bool // Port must be used; otherwise any free port is
+	Port     int  // 0 disables the port
+	Explicit bool // Port is required; otherwise any free port may be used instead
 }
 
-// Access is what clients may do, how much they may take, and where people look.
+// ClientConfig configures client authentication, resource limits and the console.
 type ClientConfig struct {
-	TLSOnly     bool // Port speaks TLS
+	TLSOnly     bool // Port accepts only TLS connections
 	RequirePass string
 	Users       UsersConfig
 	MaxClients  int
 	EnableDebug string // enable-debug-command: no, yes or local
 	Console     ConsoleConfig
-	// ClientFiles are the files that suggested commands name if the node accepts only TLS connections.
+	// ClientFiles are the TLS files to include in suggested commands if the node accepts only TLS connections.
 	ClientFiles suggest.Files
-	// MaxMemory and MaxMemoryPolicy are as CONFIG SET takes them. An empty MaxMemory is derived from ContainerMemory.
+	// MaxMemory and MaxMemoryPolicy use the syntax of CONFIG SET. An empty MaxMemory is derived from ContainerMemory.
 	MaxMemory, MaxMemoryPolicy string
 	// ContainerMemory is the result of ContainerMemoryLimit: a number of bytes, or 0 if there is no limit.
 	ContainerMemory int64
-	// Settings are the first values of further settings, by name, as CONFIG SET takes them.
+	// Settings holds the initial values of other settings by name, in the syntax of CONFIG SET.
 	Settings map[string]string
 }
 
-// Bounds of what a node can be started with.
+// Upper bounds enforced by Config.Validate.
 const (
 	maxShards     = 1024
 	maxMaxClients = 1 << 20
 )
 
-// DefaultConfig returns what a node is started with where nothing else is asked for.
+// DefaultConfig returns the default startup configuration.
 func DefaultConfig() Config {
 	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, ClientConfig: ClientConfig{
 		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
 	}}
 }
 
-// Validate tells what a node cannot be started with.
+// Validate returns an error that describes the first invalid value in c, if any.
 func (c *Config) Validate() error {
 	switch {
 	case c.Port < 0 || c.Port > 65535:
-		return fmt.Errorf("--port %d: a port is a number from 0 (any free one) to 65535", c.Port)
+		return fmt.Errorf("--port %d: must be between 0 (any free port) and 65535", c.Port)
 	case c.ClusterModePort < 0 || c.ClusterModePort > 65535:
-		return fmt.Errorf("--cluster-mode-port %d: a port is a number from 0 (any free one) to 65535", c.ClusterModePort)
+		return fmt.Errorf("--cluster-mode-port %d: must be between 0 (any free port) and 65535", c.ClusterModePort)
 	case c.Shards < 1 || c.Shards > maxShards:
-		return fmt.Errorf("--shards %d: give a number from 1 to %d", c.Shards, maxShards)
+		return fmt.Errorf("--shards %d: must be between 1 and %d", c.Shards, maxShards)
 	case c.MaxClients < 1 || c.MaxClients > maxMaxClients:
-		return fmt.Errorf("--maxclients %d: give a number from 1 to %d", c.MaxClients, maxMaxClients)
+		return fmt.Errorf("--maxclients %d: must be between 1 and %d", c.MaxClients, maxMaxClients)
 	case c.EnableDebug != "no" && c.EnableDebug != "yes" && c.EnableDebug != "local":
-		return fmt.Errorf("--enable-debug-command %s: give no, yes or local", c.EnableDebug)
+		return fmt.Errorf("--enable-debug-command %s: must be no, yes or local", c.EnableDebug)
 	case c.MaxMemory != "" && config.Validate("maxmemory", c.MaxMemory) != "":
-		return fmt.Errorf("--maxmemory %s: give a number of bytes, such as 2gb; 0 is no limit", c.MaxMemory)
+		return fmt.Errorf("--maxmemory %s: must be a size such as 2gb, or 0 for no limit", c.MaxMemory)
 	}
 	if reason := config.Validate("maxmemory-policy", c.MaxMemoryPolicy); reason != "" {
 		return fmt.Errorf("--maxmemory-policy %s: %s", c.MaxMemoryPolicy, reason)
@@ -123,12 +124,12 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// DefaultShards is the number of shards where none is asked for: see the bench
-// section of README for the measurement.
+// DefaultShards is the default number of shards. It was chosen by benchmarking.
 const DefaultShards = 16
 
-// ShardsFor returns the number of shards for a cluster that begins with so many nodes: a power of two, with which each has four
-// or more. So sizes can be levelled, and the cluster can grow fourfold.
+// ShardsFor returns the number of shards for a cluster that starts with the given number of nodes. The result is a
+// power of two that gives each node at least four shards, up to maxShards, so that load can be balanced and the cluster
+// can grow fourfold.
 func ShardsFor(nodes int) int {
 	const perNode = 4
 	shards := DefaultShards
@@ -138,10 +139,10 @@ func ShardsFor(nodes int) int {
 	return shards
 }
 
-// tickEvery is how often shards look for expired keys and memory to free.
+// tickInterval is the period of background work such as expiring keys and freeing memory.
 const tickInterval = 100 * time.Millisecond
 
-// reapEvery is after how many ticks clients are looked at that may have to go.
+// ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
 const ticksPerSecond = 10
 
 // Gateway is a running node.
@@ -154,30 +155,30 @@ type Gateway struct {
 	hub       *pubsub.Hub
 	driver    eventloop.Driver
 	movers    *moveManager
-	member    *member // nil: it is in no cluster
+	member    *member // nil if the node is not in a cluster
 	rdb       *rdbManager
 	snapshots *snapshot.Service
 	listeners listeners
 	log       *slog.Logger
-	logLines  *stats.LogBuffer // The recent lines of log, for the console.
+	logLines  *stats.LogBuffer // recent log lines, for the console
 	ticks     tickState
 	files     fileBudget
-	console   *console.Console // nil: there is none
+	console   *console.Console // nil if the console is disabled
 	shutdown  *shutdown
 	storage   storage
 }
 
-// ticks is the goroutine that sends beats, and what these have told other nodes.
+// tickState controls the ticker goroutine and holds the memory state that ticks report to other nodes.
 type tickState struct {
 	stop, done chan struct{}
 	memory     memoryReporter
 }
 
-// Start starts a node that serves clients when it returns.
+// Start starts a node. The node is serving clients when Start returns.
 func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg) }
 
-// Join is Start for a node that is to be in a cluster: it is a member when Join
-// returns. ctx ends the waiting for others.
+// Join is like Start, but ctx can cancel the wait for other nodes. If cfg.Cluster is set, the node is a cluster member
+// when Join returns successfully.
 func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	g := &Gateway{ticks: tickState{stop: make(chan struct{}), done: make(chan struct{})}}
 	if cfg.Logger != nil {
@@ -201,8 +202,7 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	return g, nil
 }
 
-// start puts the node together, makes it a member of its cluster, if it is to be in one,
-// and serves clients.
+// start assembles the node, joins its cluster if one is configured, and begins serving clients.
 func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.prepare(cfg); err != nil {
 		return err
@@ -211,7 +211,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	g.Server.SetLoading("it looks for its cluster")
+	g.Server.SetLoading("looking for the cluster")
 	if err := g.startConsole(cfg); err != nil {
 		return err
 	}
@@ -241,8 +241,8 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	return nil
 }
 
-// prepare makes everything that a node has but its shards: how many those are, its
-// cluster may have to say.
+// prepare creates every part of the node except its shards, because the shard count may not be known until the node has
+// joined its cluster.
 func (g *Gateway) prepare(cfg *Config) error {
 	locals := slices.Concat(session.Commands, commands.Commands, pubsub.Commands, tracking.Commands, downstream.Commands, upstream.Commands)
 	tracker := tracking.New()
@@ -291,7 +291,7 @@ func (g *Gateway) prepare(cfg *Config) error {
 	return g.startLoops(cfg)
 }
 
-// open gives the node its shards, and what its cluster knows.
+// openShards opens the node's shards, resumes recovered transactions, and starts applying the cluster's state.
 func (g *Gateway) openShards(cfg *Config) error {
 	if err := g.Node.Open(cfg.Shards, g.rdb.takeKeyspaces()); err != nil {
 		return fmt.Errorf("start node: %w", err)
@@ -321,14 +321,14 @@ func localSpecs(list []session.Command) []*command.Spec {
 // Addr returns the address that clients connect to.
 func (g *Gateway) Addr() *net.TCPAddr { return g.listeners.clientAddr }
 
-// SlotsAddr returns the address that clients of a Redis Cluster connect to.
+// ClusterModeAddr returns the address that cluster-mode clients connect to.
 func (g *Gateway) ClusterModeAddr() *net.TCPAddr { return g.listeners.clusterModeAddr }
 
-// DefaultLoops returns how many event loops suit the machine: with one for every other
-// processor, each has more to do when it wakes up.
+// DefaultLoops returns the default number of event loops, which is one per two CPUs. With fewer loops than CPUs, each
+// loop handles more work per wakeup.
 func DefaultLoops() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
-// startLoops starts the event loops.
+// startLoops applies the startup configuration and starts the event loops.
 func (g *Gateway) startLoops(cfg *Config) error {
 	g.Server.NonLoopback = g.listeners.Remote
 	loops := cfg.Loops
@@ -347,7 +347,8 @@ func (g *Gateway) startLoops(cfg *Config) error {
 	return nil
 }
 
-// startConsole serves the page for people, also while the node waits for others.
+// startConsole starts the web console. It is called before the node joins its cluster, so that the console is available
+// while the node waits for peers.
 func (g *Gateway) startConsole(cfg *Config) (err error) {
 	g.Server.Samples.RecentLog = g.logLines
 	if cfg.Console == (ConsoleConfig{}) {
@@ -358,7 +359,7 @@ func (g *Gateway) startConsole(cfg *Config) (err error) {
 		Connect: func(open eventloop.Opener) (net.Conn, error) { return eventloop.Connect(g.driver, open) },
 		Dir:     g.storage.dir, Publish: func(channel, message string) { g.hub.Announce(channel, message) },
 	}
-	if g.listeners.clientAddr.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
+	if g.listeners.clientAddr.Port == 0 && !c.PortGiven { // a TCP console would bypass the Unix socket's permissions
 		c.Port = 0
 	}
 	if cfg.Cluster != nil {
@@ -369,7 +370,7 @@ func (g *Gateway) startConsole(cfg *Config) (err error) {
 	return err
 }
 
-// PageOf returns where a node's page is, nil: it has none.
+// ConsoleAddr returns the address of the web console, or nil if it is disabled.
 func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 	if g.console == nil {
 		return nil
@@ -377,7 +378,8 @@ func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 	return g.console.Addr()
 }
 
-// tick sends beats until the node stops. It then stops the actor, because a late beat would use what is being closed.
+// runTicker sends ticks until the node stops. It then stops the actor, because a late tick would use resources that are
+// being closed.
 func (g *Gateway) runTicker(send func(tickMessage), stopActor func() error) {
 	defer close(g.ticks.done)
 	t := time.NewTicker(tickInterval)
@@ -395,10 +397,10 @@ func (g *Gateway) runTicker(send func(tickMessage), stopActor func() error) {
 	}
 }
 
-// beat is the n-th time that the node does what is due without being asked.
+// onTick runs the node's periodic background work. n is the sequence number of the tick.
 func (g *Gateway) onTick(at time.Time, n int) {
 	now := at.UnixMilli()
-	g.Node.Tick(now, tickInterval/4) // the share that Redis gives to expiry
+	g.Node.Tick(now, tickInterval/4) // the same share of time that Redis spends on active expiry
 	g.sagas.Tick(now)
 	if g.Server.Fenced() {
 		g.sagas.Fence()
@@ -425,14 +427,14 @@ func (g *Gateway) onTick(at time.Time, n int) {
 	}
 }
 
-// Stop ends the node: connections are closed after their replies were sent.
+// Stop stops the node. It flushes pending replies before it closes client connections.
 func (g *Gateway) Stop() {
 	close(g.ticks.stop)
 	<-g.ticks.done
 	g.teardown()
 }
 
-// end ends what has been started.
+// teardown stops every component that has been started. It is safe to call on a partially started node.
 func (g *Gateway) teardown() {
 	g.listeners.close()
 	if g.console != nil {
@@ -460,7 +462,7 @@ func (g *Gateway) teardown() {
 		g.peers.Wait()
 	}
 	g.rdb.stop()
-	if g.storage.replication != nil { // nothing leaves the node any more
+	if g.storage.replication != nil { // safe now, because no more output can leave the node
 		g.storage.replication.Stop()
 	}
 	if g.member != nil {

@@ -9,30 +9,34 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 )
 
-// A node with a disk, whose shards have copies at others, does not leave its cluster when it is told to end: it rests. Its shards
-// go to a partner without copying, and come back when it is started again.
+// A node that has an on-disk log and replicas stays a cluster member when it shuts down. This is a graceful restart:
+// the node switches its shards over to a replica without copying data, remains their preferred primary, and gets them
+// back when it starts again.
 
-// errRests: the node has handed over its shards, and is a member still.
-var errGracefulRestart = errors.New("the node rests")
+// errGracefulRestart reports that the node has switched its shards over and remains a member.
+var errGracefulRestart = errors.New("node is restarting gracefully")
 
 const (
-	// restPatience is how long a node that is to rest waits for a partner that has copies of all of its shards.
+	// switchoverTimeout is how long a graceful restart waits for a replica that holds all of the node's shards.
 	switchoverTimeout = 10 * time.Second
-	// heirPatience is how long it waits before that to take over from a node that has failed, whose keys would else wait for one of the two.
+	// pendingFailoverTimeout is how long a graceful restart first waits for this node to be promoted in place of a
+	// failed node. Without the promotion, that node's keys would be unavailable until one of the two returns.
 	pendingFailoverTimeout = 5 * time.Second
-	// lendAgain is after what time shards are offered again that a saga has held.
+	// switchoverRetryDelay is the delay before retrying a switchover that failed, for example because a transaction
+	// held locks.
 	switchoverRetryDelay = 20 * time.Millisecond
 )
 
-// rest hands over the node's shards, says goodbye to its clients, and returns errRests; cluster.ErrKept, if no other node stays. After
-// another error the node is as before, but for shards that it has lent.
+// prepareRestart switches the node's shards over to a replica, disconnects its clients and returns errGracefulRestart.
+// It returns cluster.ErrShardsRetained if no other node stays up. After any other error the node keeps running, without
+// the shards that it has already switched over.
 func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	p := s.g.storage.replication
 	if d := m.Topology(); s.g.storage.dir == "" || d.ReplicationFactor < 2 || len(d.Members) < 2 {
-		return errors.New("there are no copies")
+		return errors.New("graceful restart requires an on-disk log and a replica")
 	}
 	if me := m.Topology().LocalMember(); me != nil && me.State == topology.Leaving && !me.Restarting {
-		return errors.New("the node was drained, so it leaves for good")
+		return errors.New("the node was drained and is leaving permanently")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -51,10 +55,10 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 		if m.Cluster.IsLastMember() {
 			return errors.Join(cluster.ErrShardsRetained, m.Cluster.AnnounceShutdown())
 		}
-		err := errors.New("other nodes are to have shards back first")
+		err := errors.New("waiting to return shards to their preferred primaries")
 		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
 			timeout.Reset(switchoverTimeout)
-			err = errors.New("another node has failed, whose shards only this one can take over")
+			err = errors.New("waiting to be promoted for a failed node that has no other replica")
 		} else if len(own) > 0 {
 			if err = p.Switchover(ctx, 0, own, true); err == nil {
 				continue
@@ -71,7 +75,8 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 	return errors.Join(errGracefulRestart, m.Cluster.AnnounceShutdown())
 }
 
-// mine returns the shards that are this node's, and how many others it has that are to go back.
+// localShards returns the shards that belong on this node, and the number of shards that it serves temporarily for
+// their preferred primaries.
 func localShards(d *topology.Topology) (own []int, borrowed int) {
 	for i, a := range d.Assignments {
 		switch {

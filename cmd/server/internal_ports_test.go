@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// infoNumber returns a number that INFO shows in its section on the cluster.
+// infoNumber returns a numeric field of INFO cluster.
 func infoNumber(t testing.TB, c *redis.Client, field string) int {
 	t.Helper()
 	text, err := c.Info(t.Context(), "cluster").Result()
@@ -26,11 +26,11 @@ func infoNumber(t testing.TB, c *redis.Client, field string) int {
 			return n
 		}
 	}
-	t.Fatalf("INFO has no %s: %s", field, text)
+	t.Fatalf("INFO has no field %s: %s", field, text)
 	return 0
 }
 
-// What does not belong at the ports between nodes shows in INFO, port by port.
+// Invalid input on the internal ports is counted in INFO, separately for each port.
 func TestInvalidInputOnInternalPortsIsCounted(t *testing.T) {
 	_, clients := startCluster(t, 2)
 	c := clients[0]
@@ -39,14 +39,14 @@ func TestInvalidInputOnInternalPortsIsCounted(t *testing.T) {
 	fields := []string{"troupe_peer_port_refused", "troupe_gossip_port_bad_input", "troupe_actor_port_refused"}
 	for i, port := range []int{n.PeerPort, n.GossipPort, n.ActorPort} {
 		if got := infoNumber(t, c, fields[i]); got != 0 {
-			t.Errorf("%s:%d at first", fields[i], got)
+			t.Errorf("%s is %d initially, want 0", fields[i], got)
 		}
 		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conn.Write([]byte(strings.Repeat("what does not belong here ", 100))); err != nil {
-			t.Log(err) // it may have been closed by now
+			t.Log(err) // the node may have closed the connection already
 		}
 		conn.Close()
 		eventually(t, fields[i], func() bool { return infoNumber(t, c, fields[i]) > 0 })

@@ -25,7 +25,7 @@ func configureAll(t *testing.T, nodes []*server.Gateway, name, value string) {
 	}
 }
 
-// repeated returns the arguments first, followed by n copies of unit.
+// repeated returns first followed by n copies of unit.
 func repeated(first []any, n int, unit ...any) []any {
 	return slices.Concat(first, slices.Repeat(unit, n))
 }
@@ -46,7 +46,7 @@ func wantError(t *testing.T, c *redis.Client, want reply.Error, args ...any) {
 	}
 }
 
-// TestReplyLimit sends requests that multiply stored data, both to the node that has the key and to another one.
+// TestReplyLimit sends requests that amplify stored data, both to the key's primary and to another node.
 func TestReplyLimit(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
@@ -97,7 +97,8 @@ func TestReplyLimit(t *testing.T) {
 	}
 }
 
-// TestReplyLimitLosesNoData checks that large values stay readable, and that a write either returns its reply or is undone.
+// TestReplyLimitLosesNoData verifies that large values stay readable, and that a write either returns its reply or is
+// rolled back.
 func TestReplyLimitLosesNoData(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
@@ -131,8 +132,8 @@ func TestReplyLimitLosesNoData(t *testing.T) {
 	}
 }
 
-// TestForwardedPipelineHasBackpressure checks that the primary stops executing the pipeline of a client that does not
-// read, that other clients are served meanwhile, and that all commands still run once and in order.
+// TestForwardedPipelineHasBackpressure verifies that the primary stops executing the pipeline of a client that does not
+// read, that other clients are served in the meantime, and that all commands still run once and in order.
 func TestForwardedPipelineHasBackpressure(t *testing.T) {
 	t.Parallel()
 	const rounds, size = 300, 256 << 10
@@ -142,7 +143,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 		var pipeline strings.Builder
 		for i := range rounds {
 			key := tag
-			if read[0] == 'M' { // commands on several keys overlap only if their keys differ
+			if read[0] == 'M' { // multi-key commands only run concurrently if their keys differ
 				key = fmt.Sprint(tag, i, "-")
 				resultOf(t, clients[1], "SETRANGE", key+"{x}", size-1, "v")
 			}
@@ -158,7 +159,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 			t.Fatal(err)
 		}
 		count := func() int { n, _ := clients[0].Get(t.Context(), tag+"count").Int(); return n }
-		eventually(t, "the first commands", func() bool { return count() > 0 })
+		eventually(t, "the first commands to run", func() bool { return count() > 0 })
 		time.Sleep(100 * time.Millisecond) // this can only make the test stricter
 		if n := count(); n > rounds/2 {
 			t.Errorf("%s: %d of %d replies were produced for a client that has read none", read, n, rounds)
@@ -240,7 +241,8 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 	}
 }
 
-// TestUnauthenticatedClientsMakeRoom checks that strangers can neither fill maxclients nor stay connected.
+// TestUnauthenticatedClientsAreEvicted verifies that unauthenticated clients can neither exhaust maxclients nor stay
+// connected indefinitely.
 func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	t.Parallel()
 	g, _ := startWithConsole(t, "secret")
@@ -254,10 +256,10 @@ func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 		defer conn.Close()
 		strangers = append(strangers, conn)
 	}
-	eventually(t, "the strangers", func() bool { return g.Server.ClientCount() == 4 })
+	eventually(t, "the unauthenticated clients to connect", func() bool { return g.Server.ClientCount() == 4 })
 	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Password: "secret", MaxRetries: -1, PoolSize: 1})
 	defer c.Close()
-	eventually(t, "a place for a client with the password", func() bool { return c.Ping(t.Context()).Err() == nil })
+	eventually(t, "an authenticated client to be admitted", func() bool { return c.Ping(t.Context()).Err() == nil })
 	id := resultOf(t, c, "CLIENT", "ID")
 	g.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
 	for _, conn := range strangers {

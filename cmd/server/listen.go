@@ -15,28 +15,29 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// Listening is where a node takes clients.
+// ListenInfo describes where a node accepts client connections.
 type ListenInfo struct {
-	Hosts   []string // the addresses of Config.Bind that the machine has
-	Port    int      // without TLS, 0: there is none
-	TLSPort int      // 0: there is none
-	// SlotsTLS tells that the port for clients of a Redis Cluster speaks TLS.
+	Hosts   []string // the addresses in Config.Bind that exist on this machine
+	Port    int      // plaintext port, or 0 if there is none
+	TLSPort int      // 0 if there is none
+	// ClusterModeTLS is true if the cluster-mode port uses TLS.
 	ClusterModeTLS bool
-	Socket         string // the path of the Unix socket, "": there is none
-	Remote         bool   // other machines can connect
+	Socket         string // path of the Unix socket, or "" if there is none
+	Remote         bool   // true if any listener has a non-loopback address
 }
 
-// ListeningOf returns where a node takes clients.
+// ListenInfo returns where the node accepts client connections.
 func (g *Gateway) ListenInfo() ListenInfo { return g.listeners.ListenInfo }
 
-// listeners are the sockets at which clients come.
+// listeners holds the sockets that accept client connections.
 type listeners struct {
 	ListenInfo
-	// plain is at Port or else at TLSPort, slots is that of the Redis Cluster. They may be the same.
+	// clientAddr is the address of Port, or of TLSPort if there is no plaintext port. clusterModeAddr is the address
+	// for cluster-mode clients. The two may be the same.
 	clientAddr, clusterModeAddr *net.TCPAddr
-	fixedPort                   bool // plain was not chosen by the system, so other ports can be derived from it
+	fixedPort                   bool // clientAddr was not chosen by the OS, so other ports can be derived from it
 	all                         []listener
-	certs                       *certs.Source // nil: no port speaks TLS
+	certs                       *certs.Source // nil if no port uses TLS
 	accepting                   sync.WaitGroup
 	closeOnce                   sync.Once
 }
@@ -46,7 +47,7 @@ type listener struct {
 	tls, clusterMode bool
 }
 
-// listen opens the sockets. As in Redis, port 0 beside a tls-port or a unixsocket means that nothing listens in the clear on TCP.
+// listen opens the sockets. As in Redis, port 0 combined with tls-port or unixsocket disables plaintext TCP.
 func (l *listeners) listen(cfg *Config) (err error) {
 	if l.Hosts, err = BindAddresses(cfg.Bind); err != nil {
 		return err
@@ -90,7 +91,7 @@ func (l *listeners) listen(cfg *Config) (err error) {
 	return err
 }
 
-// open listens on a port at all hosts, and returns the address at the first.
+// open listens on a port on all hosts and returns the first host's address.
 func (l *listeners) open(kind listener, flag string, port int, tryNext bool) (*net.TCPAddr, error) {
 	all, err := listenTCP(l.Hosts, flag, port, tryNext)
 	if err != nil {
@@ -102,7 +103,7 @@ func (l *listeners) open(kind listener, flag string, port int, tryNext bool) (*n
 	return all[0].Addr().(*net.TCPAddr), nil
 }
 
-// ownHost returns the address at which the node listens for other nodes and for browsers.
+// internalHost returns the address on which the node listens for peers and serves the console.
 func (l *listeners) internalHost(cfg *Config) string {
 	if cfg.Cluster != nil && slices.Contains(l.Hosts, cfg.Cluster.Host) {
 		return cfg.Cluster.Host
@@ -110,7 +111,8 @@ func (l *listeners) internalHost(cfg *Config) string {
 	return l.Hosts[0]
 }
 
-// certEnds returns a function that tells when the first of the node's certificates ends, nil if it has none.
+// certExpiry returns a function that reports the earliest expiry time of the node's certificates. It returns nil if the
+// node has no certificates.
 func (l *listeners) certExpiry(c *ClusterConfig) func() time.Time {
 	peerTLS := c != nil && c.TLS != nil
 	switch {
@@ -126,7 +128,7 @@ func (l *listeners) certExpiry(c *ClusterConfig) func() time.Time {
 	return nil
 }
 
-// serve lets clients in, until close.
+// serve starts accepting clients on all listeners. They keep accepting until close is called.
 func (l *listeners) serve(g *Gateway) error {
 	handshakes := connlimit.New(g.files.handshakes, eventloop.HandshakeGrace)
 	for _, ln := range l.all {
@@ -138,7 +140,7 @@ func (l *listeners) serve(g *Gateway) error {
 		}
 		if ln.tls {
 			server := eventloop.TLSServer{Config: l.certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, OnError: func(remote string, err error) {
-				g.log.Info("a client's TLS handshake has failed", "client", remote, "error", err)
+				g.log.Info("client TLS handshake failed", "client", remote, "error", err)
 			}}
 			server.Pending = handshakes
 			l.accepting.Go(func() { server.Serve(g.driver, ln.Listener) })
@@ -153,7 +155,7 @@ func (l *listeners) serve(g *Gateway) error {
 func (l *listeners) close() {
 	l.closeOnce.Do(func() {
 		if l.Socket != "" {
-			_ = os.Remove(l.Socket) // if it stays, the next node replaces it
+			_ = os.Remove(l.Socket) // on failure, the next start replaces the stale socket
 		}
 		for _, ln := range l.all {
 			ln.Close()
@@ -162,7 +164,7 @@ func (l *listeners) close() {
 	})
 }
 
-// refuseClients closes all listening sockets, so that clients find another node.
+// refuseClients closes all listening sockets, so that new clients connect to another node.
 func (g *Gateway) refuseClients() {
 	g.listeners.close()
 	g.driver.CloseListeners()

@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestLoading: clients of a node that waits for others are answered, whatever they do when
-// it begins to serve, and from then on each that has tried again is served.
+// TestLoading verifies that a node answers LOADING while it waits for peers, and that retrying clients are served once
+// it is ready, whatever they were doing at that moment.
 func TestLoading(t *testing.T) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
@@ -24,7 +24,7 @@ func TestLoading(t *testing.T) {
 			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
 			joined := make(chan *server.Gateway, 2)
 			join := func(cfg server.Config) {
-				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // the other one may have failed
+				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // in case the other node fails to start
 				defer cancel()
 				g, err := server.Join(ctx, cfg)
 				if err != nil {
@@ -50,8 +50,7 @@ func TestLoading(t *testing.T) {
 	}
 }
 
-// askEarly is a client that tries until it is served. It calls refused when it was told
-// that the node loads.
+// retryUntilServed retries a command until it succeeds. It calls refused on the first LOADING error.
 func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
 	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer c.Close()
@@ -78,8 +77,8 @@ func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
 	}
 }
 
-// TestPageWhileLoading: the page and the metrics answer while the node waits for others, and while it gets its shards.
-// The race detector watches that.
+// TestConsoleWhileLoading verifies that the console and the metrics respond while the node waits for peers and opens
+// its shards. It is most useful under the race detector.
 func TestConsoleWhileLoading(t *testing.T) {
 	configs := bootstrapConfigs(t, 2)
 	port := gossipPorts(t, 1)[0]
@@ -112,7 +111,7 @@ func TestConsoleWhileLoading(t *testing.T) {
 		lookers.Go(func() {
 			for status("/ready") != http.StatusOK {
 				if code := status(path); code != http.StatusOK || time.Now().After(end) {
-					t.Errorf("%s: status %d, and the node is not ready", path, code)
+					t.Errorf("%s: got status %d while the node was not ready", path, code)
 					return
 				}
 			}

@@ -23,43 +23,47 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// ClusterConfig is how a node takes part in a cluster.
+// ClusterConfig configures a node's cluster membership.
 type ClusterConfig struct {
 	Name, Cluster, Zone string
-	// Host is the address at which other nodes, and clients, reach this one.
+	// Host is the address at which peers and clients reach this node.
 	Host                            string
 	PeerPort, GossipPort, ActorPort int
 	Dir                             string
 	Join                            []string
 	Expect                          int
-	ReplicationFactor               int // of each key, in a cluster that this node founds; 0: as many as usual
+	ReplicationFactor               int // applies if this node bootstraps the cluster; 0 means the default
 	Witness                         bool
 	Discoverable                    bool // see cluster.Options
 	Secret                          auth.Secret
 	TLS                             *transport.TLS
-	// Isolated makes the node a cluster of its own, which is how a standalone node keeps a log and a catalog in Dir.
+	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
+	// Dir.
 	Isolated bool
-	// JoinOptions are the flags, besides --cluster and --join, that the suggested command for a new node needs.
+	// JoinOptions are the flags, other than --cluster and --join, to include in the suggested command for adding a
+	// node.
 	JoinOptions []string
 }
 
-// member is the part of a gateway that is in a cluster.
+// member is the node's cluster membership. It adapts cluster.Cluster to the interfaces that sessions and replication
+// use.
 type member struct {
 	g *Gateway
 	*cluster.Cluster
 	peerListener      *net.TCPListener
 	joinCommand       string
-	replicationFactor int // that it was started with, 0: it was not told
+	replicationFactor int // value given at startup, or 0 if unset
 	dir               string
 	isolated          bool
 }
 
-// answerAfter is how long a node may take to join before it answers clients that it is
-// not ready. Most are faster, and their first clients need not try twice.
+// loadingReplyDelay is how long startup may take before the node begins answering clients with LOADING. Most nodes
+// start faster, so their first clients do not have to retry.
 const loadingReplyDelay = 700 * time.Millisecond
 
-// enter makes the node a member, if it is to be in a cluster, and reads what a cluster begins with that it founds. If
-// that takes long, clients are served meanwhile, with the reason.
+// joinAndLoad joins the cluster, if one is configured, and loads the RDB file if this node bootstraps it. If that takes
+// longer than loadingReplyDelay, the node starts accepting clients and answers them with LOADING and the reason;
+// accepting reports whether it did so.
 func (g *Gateway) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -90,20 +94,20 @@ func (g *Gateway) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool,
 				return false, errors.Join(err, <-joined)
 			}
 			accepting = true
-		case <-shutdownRequested: // a client has said SHUTDOWN
+		case <-shutdownRequested: // a client sent SHUTDOWN
 			shutdownRequested = nil
 			cancel()
 		}
 	}
 }
 
-// joinCluster makes the node a member, before it has shards: how many there are, the
-// cluster decides.
+// joinCluster makes the node a cluster member. It runs before the shards are opened, because the cluster determines
+// their number.
 func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
 	bind := g.listeners.internalHost(cfg)
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
-		bind = c.Host // clients are served elsewhere than where the nodes speak
+		bind = c.Host // clients and peers use different interfaces
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
 	if err != nil {
@@ -147,7 +151,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	return nil
 }
 
-// founding are the settings of a cluster that the node founds, beyond what the node itself was started with.
+// initialSettings returns, as name-value pairs, the catalog-only settings for a cluster that this node bootstraps.
 func initialSettings(cfg *Config) (pairs []string) {
 	if n := cfg.Cluster.ReplicationFactor; n != 0 {
 		pairs = append(pairs, "replication-factor", strconv.Itoa(n))
@@ -160,16 +164,18 @@ func initialSettings(cfg *Config) (pairs []string) {
 	return pairs
 }
 
-// waiting is a node that waits for the other members of its cluster.
+// waitingNode implements session.Recoverer for a restarted node that is waiting for the other members of its cluster.
 type waitingNode struct{ cluster.PendingNode }
 
-// waits lets operators see whom the node waits for, and make it go on without them. The cluster's password holds already.
+// joinProgress returns the callback that reports progress while the node joins. Once the node knows its cluster, the
+// callback applies the cluster's settings, including the password, and lets operators see the missing members and
+// recover without them.
 func (g *Gateway) joinProgress(report func(string)) func(cluster.PendingNode, string) {
 	known := false
 	return func(w cluster.PendingNode, status string) {
 		if !known && w.Topology() != nil {
 			known = true
-			_ = g.Server.Config.Adopt(w.Settings()) // what it does not take, it says when it is a member
+			_ = g.Server.Config.Adopt(w.Settings()) // rejected settings are logged once the node has joined
 			g.Server.SetRecoverer(waitingNode{w})
 		}
 		report(status)
@@ -180,7 +186,7 @@ func (g *Gateway) joinProgress(report func(string)) func(cluster.PendingNode, st
 func (w waitingNode) Status(context.Context) (*session.ClusterStatus, error) {
 	d := w.Topology()
 	if d == nil {
-		return nil, errors.New("this node does not know the cluster any more, and joins it anew")
+		return nil, errors.New("this node no longer has any cluster state and is joining as a new member")
 	}
 	st := session.StatusOf(d)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
@@ -188,8 +194,8 @@ func (w waitingNode) Status(context.Context) (*session.ClusterStatus, error) {
 	return st, nil
 }
 
-// shared are the settings that the node was started with and that can only be those of
-// the whole cluster: what protects the data must not depend on the node that is asked.
+// requiredSettings returns the startup settings that must match across the cluster, because access control must not
+// depend on which node a client connects to.
 func (g *Gateway) requiredSettings() (pairs []string) {
 	if pass := g.Server.Config.Value("requirepass"); pass != "" {
 		pairs = append(pairs, "requirepass", pass)
@@ -197,28 +203,26 @@ func (g *Gateway) requiredSettings() (pairs []string) {
 	return pairs
 }
 
-// joinError says what to do about a cluster that is protected in another way.
+// joinError turns a password mismatch with the cluster into an actionable error. It returns other errors unchanged.
 func joinError(err error) error {
 	switch {
 	case errors.Is(err, catalog.SettingDiffers):
-		return errors.New("the cluster has another password than --requirepass: leave that flag out, and this node takes the cluster's; " +
-			"to change it on all nodes, say CONFIG SET requirepass to one of them")
+		return errors.New("--requirepass does not match the cluster's password: omit the flag to use the cluster's password, or run CONFIG SET requirepass on any member to change it on all nodes")
 	case errors.Is(err, catalog.SettingMissing):
-		return errors.New("the cluster has no password, and this node has --requirepass: leave that flag out; " +
-			"to protect all nodes, say CONFIG SET requirepass to one of them")
+		return errors.New("--requirepass is set, but the cluster has no password: omit the flag, or run CONFIG SET requirepass on any member to protect all nodes")
 	}
 	return err
 }
 
-// listenError says what to do about an address that cannot be had.
+// listenError turns a failure to listen on the peer port into an actionable error.
 func listenError(bind string, c *ClusterConfig, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("port %d is taken: give another one with --peer-port", c.PeerPort)
+		return fmt.Errorf("port %d is already in use: choose another port with --peer-port", c.PeerPort)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && bind == c.Host:
-		return fmt.Errorf("%s is no address of this machine: if others reach it at that one, give its own with --bind, or --bind 0.0.0.0", bind)
+		return fmt.Errorf("%s is not an address of this machine: if it is an external address, specify a local one with --bind, or use --bind 0.0.0.0", bind)
 	}
-	return fmt.Errorf("listen for other nodes on %s: %w", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)), err)
+	return fmt.Errorf("listen for peers on %s: %w", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)), err)
 }
 
 func isLoopback(host string) bool {
@@ -226,7 +230,7 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// run makes the node follow the cluster.
+// run registers the node's hooks with the cluster and starts applying catalog changes.
 func (m *member) run() {
 	g := m.g
 	g.Server.Cluster = m
@@ -236,11 +240,11 @@ func (m *member) run() {
 		Stall:     g.Server.Stall,
 		Functions: m.applyFunctions, ScriptsFlushed: g.Node.Env.Scripts.Flush, BeforeLeave: g.Server.DrainClients, Superseded: g.shutdown.stopSuperseded,
 		Settings: func(pairs []string) {
-			// Where the cluster has no users, or no value for a setting that only the catalog obeys, the defaults are in
-			// force and not what this node was started with.
+			// If the cluster defines no users, or no value for a catalog-only setting, the defaults apply instead of
+			// this node's startup values.
 			pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
 			if err := g.Server.Config.Adopt(pairs); err != nil {
-				g.log.Warn("the cluster has settings that this node does not take", "error", err)
+				g.log.Warn("cannot apply some cluster settings on this node", "error", err)
 			}
 		},
 	})
@@ -249,12 +253,12 @@ func (m *member) run() {
 // compare tells whoever has started the node if the cluster keeps another number of copies.
 func (m *member) warnConfigMismatch() {
 	if actual := m.g.Server.Config.Value("replication-factor"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != actual {
-		m.g.log.Warn("--replication-factor counts where a cluster is founded: CONFIG SET replication-factor changes it in this one", "replication_factor", actual)
+		m.g.log.Warn("--replication-factor only applies when bootstrapping a cluster; use CONFIG SET replication-factor to change it", "replication_factor", actual)
 	}
 }
 
-// loads says what is in the shards that this node has, and of which it has counted
-// the keys: of one that is about to come its last owner's word counts.
+// shardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
+// yet open are omitted, so the previous primary's last report stays in effect.
 func (m *member) shardLoads() (loads []catalog.ShardLoad) {
 	d := m.g.Node.Env.Topology.Load()
 	for i, h := range m.g.Node.Env.Shards {
@@ -266,7 +270,7 @@ func (m *member) shardLoads() (loads []catalog.ShardLoad) {
 	return loads
 }
 
-// moves says how far the shards are that this node moves or copies to others.
+// moveProgress returns the progress of this node's outgoing shard moves and full syncs.
 func (m *member) moveProgress() (all []cluster.Move) {
 	now := time.Now().UnixMilli()
 	for _, v := range m.g.Moves() {
@@ -277,8 +281,8 @@ func (m *member) moveProgress() (all []cluster.Move) {
 	return append(all, m.g.storage.replication.SyncProgress()...)
 }
 
-// Status implements session.Cluster. What members say of themselves the catalog's
-// leader knows, and if it does not answer, nobody.
+// Status implements session.Cluster. The details that members report in their heartbeats come from the catalog leader,
+// and are missing if the leader does not respond.
 func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := session.StatusOf(m.Topology())
@@ -297,17 +301,17 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 // JoinCommand implements session.Joinable.
 func (m *member) JoinCommand() string { return m.joinCommand }
 
-// miss puts into a status who is missing.
+// addMissing records the missing nodes and their shards in st.
 func addMissing(st *session.ClusterStatus, missing cluster.Missing) {
 	st.Missing = &session.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
-	for i := range st.Nodes { // another process of one may be there, without its data
+	for i := range st.Nodes { // a new incarnation of a missing node may be running without its data
 		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != topology.Down.String() {
 			n.State, n.Since = session.Unreachable, 0
 		}
 	}
 }
 
-// fill puts a report into a status.
+// addReport merges the catalog leader's report into st.
 func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	for i := range st.Shards {
 		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
@@ -340,7 +344,7 @@ func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 }
 
-// keysOf returns how many keys the shards of a node have.
+// nodeKeyCount returns the number of keys in the shards of node n, or session.Unknown if any shard's count is unknown.
 func nodeKeyCount(st *session.ClusterStatus, n topology.MemberNumber) (keys int64) {
 	for i := range st.Shards {
 		switch s := &st.Shards[i]; {
@@ -368,12 +372,12 @@ func (m *member) Links() []session.PeerLink {
 	return links
 }
 
-// SetSettings sets settings of the whole cluster.
+// SetSettings changes cluster-wide settings, given as name-value pairs.
 func (m *member) SetSettings(ctx context.Context, pairs ...string) error {
 	return m.Cluster.SetSettings(ctx, pairs...)
 }
 
-// Membership says in a few words which cluster the node is in, "" if in none.
+// Membership returns a one-line description of the node's cluster, or "" if the node is standalone.
 func (g *Gateway) Membership() string {
 	if g.member == nil || g.member.isolated {
 		return ""
@@ -384,8 +388,8 @@ func (g *Gateway) Membership() string {
 	if n := len(d.Members); n > 1 {
 		nodes = fmt.Sprintf("%d nodes", n)
 	}
-	about := fmt.Sprintf("%s, %s; this one is %s", d.ClusterName, nodes, g.member.Name())
-	if gossip != membership.DefaultPort { // which --join does not need to be told
+	about := fmt.Sprintf("%s, %s; this node is %s", d.ClusterName, nodes, g.member.Name())
+	if gossip != membership.DefaultPort { // --join assumes the default port
 		about += fmt.Sprintf(", gossip port %d", gossip)
 	}
 	return about

@@ -16,10 +16,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// memberPatience is what no test that goes well waits for.
+// clusterTimeout bounds waits in cluster tests. Only a failing test reaches it.
 const clusterTimeout = 50 * time.Second
 
-// gossipPorts returns ports that are free now, and not for the connections of others.
+// gossipPorts returns n free ports below the ephemeral range, so that outgoing connections cannot take them.
 func gossipPorts(t testing.TB, n int) (ports []int) {
 	for port := 19000 + time.Now().Nanosecond()%500*2; len(ports) < n; port++ {
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
@@ -31,7 +31,7 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 	return ports
 }
 
-// members starts n nodes that become one cluster.
+// startCluster starts n nodes that bootstrap one cluster.
 func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
 	nodes, clients = maxIdleChunks(t, bootstrapConfigs(t, n))
@@ -41,7 +41,7 @@ func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redi
 	return nodes, clients
 }
 
-// together starts nodes at once. The caller stops them.
+// joinAll starts nodes concurrently. The caller must stop them.
 func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
 	n := len(configs)
@@ -68,7 +68,7 @@ func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gatew
 	return nodes, clients
 }
 
-// founders returns what n nodes are started with that found a cluster.
+// bootstrapConfigs returns the configurations of n nodes that bootstrap a cluster together.
 func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 	ports := gossipPorts(t, 2*n)
 	var join []string
@@ -104,12 +104,13 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(clusterTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("waited for " + what)
+			t.Fatal("timed out waiting for " + what)
 		}
 	}
 }
 
-// TestFrailty: a node without a folder does not come back with its vote, so nobody is told to wait for that.
+// TestQuorumWarning verifies that the warning suggests recovery for nodes without a --dir, because such a node does not
+// get its vote back by restarting.
 func TestQuorumWarning(t *testing.T) {
 	nodes, _ := startCluster(t, 2)
 	if got := nodes[0].QuorumWarning(); !strings.Contains(got, "cluster recover") {
@@ -117,8 +118,8 @@ func TestQuorumWarning(t *testing.T) {
 	}
 }
 
-// TestMembers: three nodes that were told of each other are one Redis; each knows how
-// all are, settings reach all, and one that leaves takes nothing with it.
+// TestClusterMembership verifies that three nodes form one cluster, that each knows the status of all, that settings
+// reach every node, and that a node can leave without losing data.
 func TestClusterMembership(t *testing.T) {
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
@@ -128,7 +129,7 @@ func TestClusterMembership(t *testing.T) {
 		}
 	}
 	for i, c := range clients {
-		eventually(t, fmt.Sprint("what node ", i+1, " knows of the others"), func() bool {
+		eventually(t, fmt.Sprint("node ", i+1, " to know the status of the others"), func() bool {
 			st := status(t, c)
 			sum := int64(0)
 			for _, n := range st.Nodes {
@@ -151,14 +152,14 @@ func TestClusterMembership(t *testing.T) {
 	nodes[0].Shutdown(false)
 	<-nodes[0].Done()
 	for _, c := range clients[1:] {
-		eventually(t, "the others alone", func() bool { return len(status(t, c).Nodes) == 2 })
+		eventually(t, "the node to leave", func() bool { return len(status(t, c).Nodes) == 2 })
 		for i := range keys {
 			if got := c.Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
 				t.Fatalf("k%d is %q", i, got)
 			}
 		}
 	}
-	if about := nodes[1].Membership(); !strings.HasPrefix(about, t.Name()+", 2 nodes; this one is n2") {
+	if about := nodes[1].Membership(); !strings.HasPrefix(about, t.Name()+", 2 nodes; this node is n2") {
 		t.Error(about)
 	}
 }

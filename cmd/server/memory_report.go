@@ -14,14 +14,17 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// topicRoom is the topic of messages that say whether their node is full: it has more in use than maxmemory, and nothing
-// to evict. Others then refuse what needs memory there before it begins. A full node says so again and again.
-// The message is one byte for that, followed by two bytes for each shard of the node that has reached data.Capacity.
+// topicMemory is the peer topic on which a node reports whether it is full, meaning that it exceeds maxmemory and
+// cannot evict. Other nodes then reject commands that need memory on that node before running them. A full node repeats
+// the message periodically.
+//
+// A message is one byte for the full flag, followed by a two-byte index for each of the node's shards that has reached
+// data.Capacity.
 const topicMemory peer.Topic = 'R'
 
-var errMemoryMessage = errors.New("malformed message about a node's free memory")
+var errMemoryMessage = errors.New("malformed memory status message")
 
-// hearRoom returns the listener of topicRoom.
+// memoryListener returns the listener for topicMemory.
 func (g *Gateway) memoryListener() peer.Listener {
 	return func(from topology.MemberNumber, content []byte, _ func([]byte)) error {
 		if len(content)%2 != 1 || content[0] > 1 {
@@ -37,7 +40,7 @@ func (g *Gateway) memoryListener() peer.Listener {
 	}
 }
 
-// room is what the other nodes were told last.
+// memoryReporter reports the node's memory status to its peers and remembers the last status sent.
 type memoryReporter struct {
 	mu         sync.Mutex
 	full       bool
@@ -45,7 +48,8 @@ type memoryReporter struct {
 	topologyAge
 }
 
-// tell tells the other nodes when this one becomes full or has room again; with again, also that it is still full.
+// broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also repeats
+// an unchanged report that the node or a shard is full.
 func (r *memoryReporter) broadcast(g *Gateway, periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,14 +88,14 @@ func (g *Gateway) fullShards() (shards []int) {
 	return shards
 }
 
-// evicts tells whether the node can make room.
+// canEvict reports whether the node can free memory by evicting keys.
 func (g *Gateway) canEvict() bool {
 	return !g.Node.Env.Memory.NothingToEvict() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
 }
 
-// spare returns how many more bytes of replicas the node accepts. A node with an eviction policy evicts its own keys for
-// them, because a cache is always full and would otherwise never be replicated again. It only does so once the topology
-// has settled, because until then the shortage may be temporary.
+// replicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
+// its own keys to make space, because a cache is always full and would otherwise never be re-replicated. It only does
+// so once the topology has settled, because until then the shortage may be temporary.
 func (g *Gateway) replicaHeadroom() int64 {
 	switch m := g.Node.Env.Memory; {
 	case m.Limit() == 0:
@@ -104,16 +108,17 @@ func (g *Gateway) replicaHeadroom() int64 {
 }
 
 const (
-	// settleTime is how long no shard may have moved and no node may have changed its state for the topology to be settled.
+	// settleTime is how long the topology must go without shard moves or node state changes to count as settled.
 	settleTime = 10 * time.Second
-	// settleTimeWithNodeDown replaces it while a node is not up, because the node's memory may become available again.
+	// settleTimeWithNodeDown replaces settleTime while a node is not up, because that node's memory may become
+	// available again.
 	settleTimeWithNodeDown = 10 * time.Minute
 )
 
 // topologyAge tracks how long the topology has been unchanged. Only settled may be used concurrently.
 type topologyAge struct {
 	layout    uint64
-	up, total int // numbers of nodes
+	up, total int // node counts
 	changedAt time.Time
 	settled   atomic.Bool
 }

@@ -30,7 +30,7 @@ func setKeys(t *testing.T, c *redis.Client, n, size int) {
 	}
 }
 
-// countedMemory returns what INFO says counts toward maxmemory.
+// countedMemory returns the memory that counts toward maxmemory, according to INFO.
 func countedMemory(t *testing.T, c *redis.Client) int64 {
 	t.Helper()
 	fields := c.InfoMap(t.Context(), "memory")
@@ -74,14 +74,14 @@ func TestOverheadEvictsNothing(t *testing.T) {
 	}
 }
 
-// Client memory does not count toward maxmemory, so maxmemory implies a limit for it. Long names and empty
-// arguments must not get around it.
+// Client memory does not count toward maxmemory, so maxmemory implies a separate limit for it. Long names and empty
+// arguments must not bypass that limit.
 func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 4, false)
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
 	if limit := nodes[0].Node.Env.Config.Load().MaxClients; limit != 64<<20 {
-		t.Errorf("clients may use %d bytes", limit)
+		t.Errorf("client memory limit is %d bytes, want 64 MiB", limit)
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
 	long := strings.Repeat("x", 50_000)
@@ -133,7 +133,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 	}
 }
 
-// settledOn waits until the cluster has this many nodes with equal shares of the shards, all of which are replicated.
+// awaitBalanced waits until the shards are spread evenly across the given number of nodes and all are replicated.
 func awaitBalanced(t *testing.T, g *server.Gateway, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
@@ -147,8 +147,8 @@ func awaitBalanced(t *testing.T, g *server.Gateway, nodes int) {
 	})
 }
 
-// Three nodes are at 85 % of maxmemory. A fourth joins and then fails. No key may be evicted, and no counter may
-// decrease, neither in the cluster's INFO nor in the figures of a single node, which /metrics exports.
+// Three nodes are at 85% of maxmemory. A fourth joins and then fails. No key may be evicted and no counter may
+// decrease, either in the cluster's INFO or in the per-node stats that /metrics exports.
 func TestMaintenanceEvictsNothing(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
@@ -194,7 +194,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		}
 	}
 	read()
-	check("at first", 200)
+	check("initially", 200)
 	read() // INFO does not see these before the shards move.
 
 	fourth, _ := maxIdleChunks(t, configs[3:])
@@ -237,14 +237,14 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 	}
 }
 
-// A shard whose arena is full refuses writes of every kind before it changes anything, and keeps serving.
+// A shard whose arena is full refuses writes of every kind before it changes anything, and keeps serving reads.
 func TestFullShardRefusesWrites(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	env, oom := nodes[0].Node.Env, string(reply.ErrShardFull)
 	shard := env.ShardOf([]byte("{full}"))
 	nodes[shard%2].Node.Env.Shards[shard].Call(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
-	var others []string // a key of each other shard
+	var others []string // one key in each of the other shards
 	for i, seen := 0, map[int]bool{shard: true}; len(others) < 3; i++ {
 		if key := fmt.Sprint("other", i); !seen[env.ShardOf([]byte(key))] {
 			seen[env.ShardOf([]byte(key))], others = true, append(others, key)
@@ -258,11 +258,11 @@ func TestFullShardRefusesWrites(t *testing.T) {
 		}
 	}
 	for i, c := range clients {
-		until(t, "transactions are refused", func() bool { return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom })
+		until(t, "transactions to be refused", func() bool { return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom })
 		expect(t, c, oom, "MSET", others[0], "v", "{full}new", "v")
 		expect(t, c, "0", "EXISTS", others[0], "{full}new")
 		if got := do(t, c, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "{full}new"); !strings.HasPrefix(got, oom) {
-			t.Errorf("a script at node %d: %s", i, got)
+			t.Errorf("script on node %d: got %s, want the shard-full error", i, got)
 		}
 		w := dialRESP(t, nodes[i])
 		w.send("MULTI", "SET {full}new v", "DISCARD")
@@ -276,7 +276,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	}
 	expect(t, clients[0], "OK", "SET", "{full}new", "v")
 	for _, c := range clients {
-		until(t, "transactions are accepted", func() bool { return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK" })
+		until(t, "transactions to be accepted", func() bool { return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK" })
 		if n := info(t, c, "troupe_recovered_panics"); n != 0 {
 			t.Errorf("%d panics", n)
 		}

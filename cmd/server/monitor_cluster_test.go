@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// monitoring sends MONITOR, and returns a function that reads so many lines: without their times and ports, sorted.
+// startMonitor sends MONITOR and returns a function that reads n lines. The lines are sorted, with timestamps and
+// addresses removed.
 func startMonitor(t *testing.T, addr net.Addr) (lines func(n int) string) {
 	t.Helper()
 	c, err := net.Dial("tcp", addr.String())
@@ -41,12 +42,12 @@ func startMonitor(t *testing.T, addr net.Addr) (lines func(n int) string) {
 	}
 }
 
-// TestMonitorOfAllNodes: at the plain port MONITOR shows the commands of all nodes' clients, also what scripts call on
-// other nodes; at the port of a Redis Cluster those of this node.
+// TestClusterWideMonitor verifies that MONITOR on the client port shows the commands of all nodes' clients, including
+// calls that scripts make on other nodes. On the cluster-mode port it shows only the local node's.
 func TestClusterWideMonitor(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
-	for _, c := range clients { // what a client says first is seen, too
+	for _, c := range clients { // connect now, so that the handshakes are not monitored
 		if err := c.Ping(ctx).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -58,10 +59,10 @@ func TestClusterWideMonitor(t *testing.T) {
 		}
 	}
 	if got, want := all(3), "[0 ] \"set\" \"k0\" \"v\"\n[0 ] \"set\" \"k1\" \"v\"\n[0 ] \"set\" \"k2\" \"v\""; got != want {
-		t.Errorf("the plain port shows\n%s\nwant\n%s", got, want)
+		t.Errorf("the client port shows\n%s\nwant\n%s", got, want)
 	}
 	if got, want := one(1), `[0 ] "set" "k1" "v"`; got != want {
-		t.Errorf("the cluster's port shows\n%s\nwant\n%s", got, want)
+		t.Errorf("the cluster-mode port shows\n%s\nwant\n%s", got, want)
 	}
 	for _, key := range []string{"a", "b", "c"} {
 		if err := clients[2].Eval(ctx, "return redis.call('GET', KEYS[1])", []string{key}).Err(); err != nil && err.Error() != "redis: nil" {
@@ -69,7 +70,7 @@ func TestClusterWideMonitor(t *testing.T) {
 		}
 		want := `[0 ] "eval" "return redis.call('GET', KEYS[1])" "1" "` + key + "\"\n[0 lua] \"GET\" \"" + key + `"`
 		if got := all(2); got != want {
-			t.Errorf("of a script it shows\n%s\nwant\n%s", got, want)
+			t.Errorf("for a script, MONITOR shows\n%s\nwant\n%s", got, want)
 		}
 		for _, args := range [][]any{{"multi"}, {"exists", key}, {"exec"}} {
 			if err := clients[2].Do(ctx, args...).Err(); err != nil {
@@ -77,7 +78,7 @@ func TestClusterWideMonitor(t *testing.T) {
 			}
 		}
 		if got := all(3); !strings.Contains(got, `"exec"`) {
-			t.Errorf("of a transaction it shows\n%s", got)
+			t.Errorf("for a transaction, MONITOR shows\n%s", got)
 		}
 	}
 }

@@ -13,20 +13,21 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// topicMove is the topic of frames between the source and the target of a move.
+// topicMove is the peer topic for frames between the source and the target of a shard move.
 const topicMove peer.Topic = 'M'
 
-// decider ends moves in the catalog.
+// moveCommitter records the outcome of shard moves in the catalog.
 type moveCommitter interface {
-	// EndMove commits or aborts a move. It retries until ctx ends. nil: the catalog has done it.
+	// EndMove commits or aborts a move, retrying until ctx is done. It returns nil once the catalog has applied the
+	// change.
 	EndMove(ctx context.Context, shard int, move uint64, commit bool) error
 }
 
-// movers are the moves that this node is the source or the target of. Each has a mover, which drives the engine of
-// package migrate.
+// moveManager tracks the shard moves of which this node is the source or the target. Each moving shard has a mover,
+// which drives the state machines of package migrate.
 type moveManager struct {
 	g         *Gateway
-	committer moveCommitter // nil: the node is not in a cluster
+	committer moveCommitter // nil if the node is not in a cluster
 	started   time.Time
 	ctx       context.Context
 	cancel    context.CancelFunc
@@ -44,7 +45,7 @@ func newMoveManager(g *Gateway) *moveManager {
 	return m
 }
 
-// stop ends all movers at once. Their moves end when the catalog notices that the node is gone.
+// stop stops all movers immediately. Their moves end when the catalog notices that the node is down.
 func (m *moveManager) stop() {
 	m.mu.Lock()
 	m.cancel()
@@ -52,11 +53,11 @@ func (m *moveManager) stop() {
 	m.wg.Wait()
 }
 
-// now is a monotonic time in milliseconds.
+// now returns a monotonic time in milliseconds.
 func (m *moveManager) now() int64 { return time.Since(m.started).Milliseconds() }
 
-// follow tells the movers of a newer directory, and starts movers for new moves. The shards themselves have followed
-// the directory already.
+// applyTopology passes a new topology to the running movers and starts movers for new moves. The shards must already
+// have applied the topology.
 func (m *moveManager) applyTopology(d *topology.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,7 +77,8 @@ func (m *moveManager) applyTopology(d *topology.Topology) {
 	}
 }
 
-// hear handles a frame, on an event loop. It drops a frame without a mover: that is early, and is sent again, or late.
+// handleFrame passes a frame to its shard's mover. It runs on an event loop. If there is no mover, the frame is
+// dropped: it is either late, or early and will be retransmitted.
 func (m *moveManager) handleFrame(from topology.MemberNumber, content []byte, _ func([]byte)) error {
 	f, err := migrate.Parse(content)
 	if err != nil {
@@ -91,7 +93,7 @@ func (m *moveManager) handleFrame(from topology.MemberNumber, content []byte, _ 
 	return nil
 }
 
-// linked is called, on an event loop, when there is a stream to a peer again.
+// peerConnected is called on an event loop when a connection to a peer is established.
 func (m *moveManager) peerConnected(to topology.MemberNumber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -100,7 +102,7 @@ func (m *moveManager) peerConnected(to topology.MemberNumber) {
 	}
 }
 
-// retire removes a mover whose move has ended, unless a newer directory waits for it.
+// removeIfIdle removes a mover that has no move in progress and no pending topology update. It reports whether it did.
 func (m *moveManager) removeIfIdle(v *mover) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +113,7 @@ func (m *moveManager) removeIfIdle(v *mover) bool {
 	return true
 }
 
-// Moves returns the progress of the shards that move away from this node, in the order of shards.
+// Moves returns the progress of the shards that are moving away from this node, sorted by shard.
 func (g *Gateway) Moves() []session.MoveStatus {
 	m := g.movers
 	m.mu.Lock()

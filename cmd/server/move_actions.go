@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// errOrder is the result of an order that has panicked at the shard.
-var errShardPanic = errors.New("internal error: the shard's part of the move failed")
+// errShardPanic is the result of a move step that panicked on the shard.
+var errShardPanic = errors.New("internal error: a move step panicked on the shard")
 
-// carry carries out the actions of an engine.
+// execute performs the actions returned by the move's state machine.
 func (v *mover) execute(actions []migrate.Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
@@ -33,7 +33,7 @@ func (v *mover) execute(actions []migrate.Action) {
 	}
 }
 
-// send sends a frame to the other end. It may be lost.
+// send sends a frame to the other side of the move. Delivery is not guaranteed.
 func (v *mover) send(f *migrate.Frame) {
 	to := v.initial.Primary
 	body := f.Body
@@ -46,14 +46,14 @@ func (v *mover) send(f *migrate.Frame) {
 	v.g.peers.SendParts(to, topicMove, f.AppendHeader(nil), body)
 }
 
-// order carries out an action on the shard. The shard may already follow a newer directory than the mover, by which
-// this move has ended (coordinator.Node.Follow): then it is left as it is.
+// applyToShard performs an action on the shard. The shard may already have applied a newer topology in which this move
+// has ended (see coordinator.Node.ApplyTopology); in that case the shard is left unchanged.
 func (v *mover) applyToShard(a migrate.Action) {
 	switch a := a.(type) {
 	case migrate.BeginExport:
 		v.onSource(func(e *engine.Engine) { e.BeginExport(a.Move) })
 	case migrate.ExportChunk:
-		v.pacer.pending = &a // see export
+		v.pacer.pending = &a // see exportChunk
 	case migrate.Seal:
 		v.pacer.sealing = true
 		v.onSource(func(e *engine.Engine) {
@@ -81,11 +81,11 @@ func (v *mover) applyToShard(a migrate.Action) {
 		})
 	case migrate.Discard:
 		v.onShard((*engine.Engine).AbortImport)
-	case migrate.Drop, migrate.Open: // Follow does it
+	case migrate.Drop, migrate.Open: // done when the node applies the new topology
 	}
 }
 
-// onSource is onShard, unless the shard was closed or has another epoch than at the start of the move.
+// onSource is like onShard, but skips f if the shard has closed or its epoch has changed since the move began.
 func (v *mover) onSource(f func(e *engine.Engine)) {
 	epoch := v.initial.Epoch
 	v.onShard(func(e *engine.Engine) {
@@ -95,7 +95,8 @@ func (v *mover) onSource(f func(e *engine.Engine)) {
 	})
 }
 
-// work is onShard for an f with a result. The mover gets r as f has left it, or errOrder if f panics.
+// runWithResult is like onShard, but also delivers r to the mover's inbox after f returns. r.err is errShardPanic
+// unless f overwrites it, so that a panic is reported as a failure.
 func (v *mover) runWithResult(r shardResult, f func(e *engine.Engine, r *shardResult)) {
 	r.err = errShardPanic
 	v.onShard(func(e *engine.Engine) {
@@ -104,7 +105,7 @@ func (v *mover) runWithResult(r shardResult, f func(e *engine.Engine, r *shardRe
 	})
 }
 
-// onShard runs f on the shard: at once if that is idle, else by a message.
+// onShard runs f on the shard: inline if the mailbox lock is free, and otherwise as a message.
 func (v *mover) onShard(f func(e *engine.Engine)) {
 	if l := v.handle.Mailbox; l.TryLockSpin() {
 		l.Invoke(shard.Func(f))
@@ -114,7 +115,7 @@ func (v *mover) onShard(f func(e *engine.Engine)) {
 	v.handle.Send(shard.Func(f))
 }
 
-// proposal is a running request to the catalog.
+// proposal is an in-flight request to the catalog to commit or abort a move.
 type proposal struct {
 	move   uint64
 	commit bool
@@ -122,10 +123,11 @@ type proposal struct {
 	done   atomic.Bool
 }
 
-// proposeFor is how long one proposal may take. The engine repeats it.
+// proposalTimeout bounds a single proposal. The move's state machine retries after a timeout.
 const proposalTimeout = 2 * time.Second
 
-// propose asks the catalog to end the move, unless the same proposal is running. The answer is the next directory.
+// propose asks the catalog to commit or abort the move, unless the same proposal is already in flight. The outcome
+// arrives as a topology update.
 func (v *mover) propose(move uint64, commit bool) {
 	if p := v.proposal; p != nil && !p.done.Load() && p.move == move && p.commit == commit {
 		return
@@ -141,12 +143,12 @@ func (v *mover) propose(move uint64, commit bool) {
 		defer p.done.Store(true)
 		defer cancel()
 		if err := v.committer.EndMove(ctx, v.shard, move, commit); err != nil && ctx.Err() == nil {
-			v.g.log.Debug("the catalog refuses to end a move", "shard", v.shard, "move", move, "commit", commit, "error", err)
+			v.g.log.Debug("catalog rejected move outcome", "shard", v.shard, "move", move, "commit", commit, "error", err)
 		}
 	})
 }
 
-// withdraw cancels the running proposal.
+// cancelProposal cancels the in-flight proposal, if any.
 func (v *mover) cancelProposal() {
 	if v.proposal != nil {
 		v.proposal.cancel()

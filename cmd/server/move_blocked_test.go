@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// keyAt returns a key whose shard is at a node.
+// keyAt returns a key whose primary is the given node.
 func (s *moveRig) keyAt(node topology.MemberNumber, name string) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint(name, i); s.assigned(s.shardOf(key)).Primary == node {
@@ -21,10 +21,10 @@ func (s *moveRig) keyAt(node topology.MemberNumber, name string) string {
 	}
 }
 
-// waiting waits until n clients of a node are blocked.
+// awaitBlocked waits until n clients are blocked on c's node.
 func (s *moveRig) awaitBlocked(c *redis.Client, n int64) {
 	s.t.Helper()
-	s.eventually(fmt.Sprint(n, " clients are blocked"), func() bool { return info(s.t, c, "blocked_clients") == n })
+	s.eventually(fmt.Sprint(n, " blocked clients"), func() bool { return info(s.t, c, "blocked_clients") == n })
 }
 
 type popped struct {
@@ -50,16 +50,15 @@ func (s *moveRig) expectServed(got chan popped, key, value string) {
 	select {
 	case p := <-got:
 		if p != (popped{key, value, nil}) {
-			s.t.Errorf("served %+v, want %s of %s", p, value, key)
+			s.t.Errorf("got %+v, want %s from %s", p, value, key)
 		}
 	case <-time.After(moveTimeout):
-		s.t.Fatalf("nobody is served at %s", key)
+		s.t.Fatalf("timed out waiting to be served from %s", key)
 	}
 }
 
-// A client that waits at a key whose shard moves is served where the key is then, and
-// once. So it is if the shard moves to the client's node, away from it, or between
-// two others, and if only one of its keys has moved.
+// A client that is blocked on a key whose shard moves is served exactly once from the new primary. The test moves the
+// shard to the client's node, away from it, and between two other nodes, while the client's other key stays in place.
 func TestBlockedWhileMoving(t *testing.T) {
 	s := newMoveRig(t, 3, 6)
 	for from := topology.MemberNumber(1); from <= 3; from++ {
@@ -83,14 +82,14 @@ func TestBlockedWhileMoving(t *testing.T) {
 			s.clients[2].RPush(t.Context(), other, "c")
 			s.expectServed(got, other, "c")
 			if n := s.clients[0].DBSize(t.Context()).Val(); n != 0 {
-				t.Fatalf("%d keys are left", n)
+				t.Fatalf("%d keys remain, want 0", n)
 			}
 		}
 	}
 	s.awaitBlocked(s.clients[0], 0)
 }
 
-// Clients that wait at one key are served first come first, moves or not.
+// Clients that are blocked on one key are served in arrival order, even if its shard moves.
 func TestBlockedInOrderWhileMoving(t *testing.T) {
 	s := newMoveRig(t, 2, 2)
 	key, clients := s.keyAt(1, "key"), s.clients[0]
@@ -103,7 +102,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 	}
 	for to := topology.MemberNumber(2); to > 0; to-- {
 		s.moveShard(s.shardOf(key), to)
-		s.eventually("all stand in the queue again", func() bool { return s.blockedKeys(s.shardOf(key)) == n+1 })
+		s.eventually("all clients to block on the new primary", func() bool { return s.blockedKeys(s.shardOf(key)) == n+1 })
 	}
 	for i, got := range waits {
 		s.clients[1].RPush(t.Context(), key, i)
@@ -111,7 +110,7 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 	}
 }
 
-// A command on two keys is resumed as well.
+// BLMOVE stays blocked and completes when both of its keys' shards move.
 func TestBlockedMoveWhileMoving(t *testing.T) {
 	s := newMoveRig(t, 3, 6)
 	from, to := s.keyAt(2, "src"), s.keyAt(3, "dst")
@@ -127,11 +126,11 @@ func TestBlockedMoveWhileMoving(t *testing.T) {
 			t.Errorf("moved %q", v)
 		}
 	case <-time.After(moveTimeout):
-		t.Fatal("nothing is moved")
+		t.Fatal("timed out waiting for BLMOVE")
 	}
 }
 
-// A wait that goes on elsewhere ends when it would have ended.
+// A blocking command keeps its original timeout when its shard moves.
 func TestTimeoutWhileMoving(t *testing.T) {
 	s := newMoveRig(t, 2, 2)
 	key := s.keyAt(1, "key")
@@ -143,21 +142,21 @@ func TestTimeoutWhileMoving(t *testing.T) {
 	select {
 	case p := <-got:
 		if !errors.Is(p.err, redis.Nil) || time.Since(began) < 2*time.Second {
-			t.Errorf("it ended with %+v after %v", p, time.Since(began))
+			t.Errorf("BLPOP returned %+v after %v", p, time.Since(began))
 		}
 	case <-time.After(moveTimeout):
-		t.Fatal("the wait does not end")
+		t.Fatal("BLPOP did not time out")
 	}
 	s.awaitBlocked(s.clients[0], 0)
 	if n := s.clients[0].RPush(t.Context(), key, "x").Val(); n != 1 {
-		t.Errorf("%d elements", n)
+		t.Errorf("RPUSH returned %d, want 1", n)
 	}
 	if v := s.clients[1].LRange(t.Context(), key, 0, -1).Val(); len(v) != 1 {
-		t.Errorf("somebody still waits: %q is left", v)
+		t.Errorf("a stale waiter consumed the element; the list is %q", v)
 	}
 }
 
-// Who waits at a node that goes down is told; others go on waiting.
+// A client that is blocked on a key of a node that goes down gets an error. Other clients stay blocked.
 func TestBlockedOnNodeThatGoesDown(t *testing.T) {
 	s := newMoveRig(t, 3, 6)
 	lost, kept := s.keyAt(3, "lost"), s.keyAt(2, "kept")
@@ -168,10 +167,10 @@ func TestBlockedOnNodeThatGoesDown(t *testing.T) {
 	select {
 	case p := <-gone:
 		if p.err == nil || !strings.HasPrefix(p.err.Error(), "CLUSTERDOWN") {
-			t.Errorf("the client is told %+v", p)
+			t.Errorf("got %+v, want CLUSTERDOWN", p)
 		}
 	case <-time.After(moveTimeout):
-		t.Fatal("the client is not told")
+		t.Fatal("timed out waiting for CLUSTERDOWN")
 	}
 	s.awaitBlocked(s.clients[0], 1)
 	s.clients[1].RPush(t.Context(), kept, "x")

@@ -2,19 +2,19 @@ package server
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Decide makes d stand for the catalog.
+// SetMoveCommitter makes d stand in for the catalog when moves end.
 func (g *Gateway) SetMoveCommitter(d moveCommitter) { g.movers.committer = d }
 
-// Suspect says whether a peer is taken not to answer.
+// Suspect sets whether a peer is suspected to be down.
 func (g *Gateway) Suspect(n topology.MemberNumber, suspected bool) { g.peers.Suspect(n, suspected) }
 
-// Sever breaks the streams to a peer, which are dialled again.
+// BreakConns aborts the connections to a peer, which are then redialed.
 func (g *Gateway) BreakConns(n topology.MemberNumber) {
 	g.peers.Suspect(n, true)
 	g.peers.Suspect(n, false)
 }
 
-// Moving returns how many shards this node has an end of a move of.
+// ActiveMovers returns the number of moves of which this node is the source or the target.
 func (g *Gateway) ActiveMovers() int {
 	g.movers.mu.Lock()
 	defer g.movers.mu.Unlock()

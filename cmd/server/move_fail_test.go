@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/migrate"
 )
 
-// fill puts keys into all shards, and returns how many.
+// fill writes n keys across all shards and returns n.
 func (s *moveRig) fill(n int) int {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -30,7 +30,7 @@ func (s *moveRig) fill(n int) int {
 	return n
 }
 
-// has checks that all is there that was filled in.
+// expectKeys checks that every node sees n keys.
 func (s *moveRig) expectKeys(n int) {
 	s.t.Helper()
 	for i, c := range s.clients {
@@ -40,8 +40,8 @@ func (s *moveRig) expectKeys(n int) {
 	}
 }
 
-// Moves that the catalog ends at any time, as it does when a target is started again,
-// leave the shard where it was, with all that it had, and serving.
+// The catalog may abort a move at any time, for example when the target restarts. The shard must then keep serving on
+// its source, with all its data.
 func TestMovesAborted(t *testing.T) {
 	s := newMoveRig(t, 3, 16)
 	n := s.fill(20_000)
@@ -54,7 +54,7 @@ func TestMovesAborted(t *testing.T) {
 		defer s.mu.Unlock()
 		return s.commits, s.aborts
 	}
-	for pause := 20 * time.Millisecond; ; pause += pause / 8 { // until some come to their end
+	for pause := 20 * time.Millisecond; ; pause += pause / 8 { // lengthen the pause until some moves complete
 		time.Sleep(rand.N(pause))
 		s.abortAll()
 		if commit, abort := moves(); commit >= 20 && abort >= 20 {
@@ -71,9 +71,8 @@ func TestMovesAborted(t *testing.T) {
 	}
 }
 
-// A move goes on when the streams between its ends have broken. Of commands that were
-// on their way nobody knows whether they were carried out, and no others are lost or
-// done twice.
+// A move continues after the connections between its source and target break. Commands that were in flight have an
+// unknown outcome, but no others may be lost or run twice.
 func TestMovesOverBrokenConnections(t *testing.T) {
 	s := newMoveRig(t, 3, 16)
 	n := s.fill(50_000)
@@ -115,12 +114,12 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 		}
 	}
 	s.expectKeys(n + len(tried))
-	if t.Logf("%d moves, %d given up", s.commits, s.aborts); s.commits == 0 {
-		t.Error("no move came to its end")
+	if t.Logf("%d moves committed, %d aborted", s.commits, s.aborts); s.commits == 0 {
+		t.Error("no move completed")
 	}
 }
 
-// A shard whose move is not decided in time is not served, by nobody, until it is.
+// If the catalog does not decide a move in time, no node serves the shard until it does.
 func TestMoveUndecided(t *testing.T) {
 	s := newMoveRig(t, 2, 2)
 	n := s.fill(2000)
@@ -129,7 +128,7 @@ func TestMoveUndecided(t *testing.T) {
 	s.dropProposals = true
 	s.mu.Unlock()
 	s.begin(s.shardOf(key), 2)
-	s.eventually("the source gives up", func() bool {
+	s.eventually("the source to abort the move", func() bool {
 		moves := s.nodes[0].Moves()
 		return len(moves) == 1 && moves[0].Phase == "aborting"
 	})
@@ -137,7 +136,7 @@ func TestMoveUndecided(t *testing.T) {
 	go func() { set <- s.clients[1].Set(t.Context(), key, 1, 0).Err() }()
 	select {
 	case err := <-set:
-		t.Fatalf("a sealed shard answers: %v", err)
+		t.Fatalf("a sealed shard answered: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
 	s.mu.Lock()
@@ -148,25 +147,25 @@ func TestMoveUndecided(t *testing.T) {
 		t.Error(err)
 	}
 	if s.aborts != 1 || s.assigned(s.shardOf(key)).Primary != 1 {
-		t.Errorf("it is at %+v", s.assigned(s.shardOf(key)))
+		t.Errorf("unexpected assignment %+v", s.assigned(s.shardOf(key)))
 	}
 	s.expectKeys(n + 1)
 	s.moveShard(s.shardOf(key), 2)
 	s.expectKeys(n + 1)
 }
 
-// A shard that is lost with its owner's process in the middle of a move opens empty
-// where the catalog says, and nothing of the move is left.
+// If a shard's primary fails and loses its data in the middle of a move, the shard opens empty on the node that the
+// catalog chooses, and no state of the move remains.
 func TestMoveOfLostShard(t *testing.T) {
 	for _, successor := range []topology.MemberNumber{1, 2, 3} {
 		t.Run(fmt.Sprint(successor), func(t *testing.T) {
 			s := newMoveRig(t, 3, 3)
 			s.fill(3000)
 			s.mu.Lock()
-			s.dropProposals = true // it gets as far as it can
+			s.dropProposals = true // let the move run up to its commit
 			s.mu.Unlock()
 			s.begin(0, 2)
-			s.eventually("the target has everything", func() bool {
+			s.eventually("the target to receive all data", func() bool {
 				moves := s.nodes[0].Moves()
 				return len(moves) == 1 && moves[0].Phase == "deciding"
 			})
@@ -178,7 +177,7 @@ func TestMoveOfLostShard(t *testing.T) {
 			for i := range 3000 {
 				key := fmt.Sprint("filled", i)
 				if lost := s.clients[1].Exists(t.Context(), key).Val() == 0; lost != (s.shardOf(key) == 0) {
-					t.Fatalf("%s of shard %d is lost: %v", key, s.shardOf(key), lost)
+					t.Fatalf("%s in shard %d: lost = %v", key, s.shardOf(key), lost)
 				}
 			}
 			s.clients[2].Set(t.Context(), s.keyAt(successor, "new"), 1, 0)
@@ -190,7 +189,7 @@ func TestMoveOfLostShard(t *testing.T) {
 	}
 }
 
-// What is told of a move is true.
+// The reported status of a move is accurate.
 func TestMoveStatus(t *testing.T) {
 	s := newMoveRig(t, 2, 1)
 	s.fill(5000)
@@ -198,7 +197,7 @@ func TestMoveStatus(t *testing.T) {
 	s.dropProposals = true
 	s.mu.Unlock()
 	move := s.begin(0, 2)
-	s.eventually("the target has everything", func() bool {
+	s.eventually("the target to receive all data", func() bool {
 		moves := s.nodes[0].Moves()
 		return len(moves) == 1 && moves[0].Phase == "deciding"
 	})
@@ -207,24 +206,24 @@ func TestMoveStatus(t *testing.T) {
 		t.Errorf("%+v", m)
 	}
 	if len(s.nodes[1].Moves()) != 0 {
-		t.Error("the target tells of it too")
+		t.Error("the target also reports the move")
 	}
 	s.mu.Lock()
 	s.dropProposals = false
 	s.mu.Unlock()
 	s.settle()
 	if len(s.nodes[0].Moves()) != 0 {
-		t.Error("it is over")
+		t.Error("the move is still reported after it ended")
 	}
 }
 
-// A source whose target is taken to be down while the shard is sealed does not keep
-// its clients waiting: the move is given up at once.
+// If the target is suspected to be down while the shard is sealed, the source aborts the move immediately instead of
+// keeping its clients waiting.
 func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s := newMoveRig(t, 2, 16)
 	s.fill(1000)
 	s.mu.Lock()
-	s.dropProposals = true // so that the shard stays sealed
+	s.dropProposals = true // keeps the shard sealed
 	s.mu.Unlock()
 	var index int
 	for s.assigned(index).Primary != 1 {
@@ -237,12 +236,12 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 		}
 	}
 	s.begin(index, 2)
-	s.eventually("the target has all", phase("deciding"))
+	s.eventually("the target to receive all data", phase("deciding"))
 	began := time.Now()
 	s.nodes[0].Suspect(2, true)
-	s.eventually("the move is given up", phase("aborting"))
+	s.eventually("the source to abort the move", phase("aborting"))
 	if took := time.Since(began).Milliseconds(); took >= migrate.SealTimeout/2 {
-		t.Errorf("that took %d ms", took)
+		t.Errorf("aborting took %d ms", took)
 	}
 	s.nodes[0].Suspect(2, false)
 	s.mu.Lock()
@@ -250,7 +249,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	s.mu.Unlock()
 	s.settle()
 	if p := s.assigned(index); p.Primary != 1 || p.MoveTarget != 0 {
-		t.Errorf("the shard is at %+v", p)
+		t.Errorf("unexpected assignment %+v", p)
 	}
 	s.expectKeys(1000)
 }

@@ -10,53 +10,53 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Bounds of the frames that wait for a mover. The source sends at most one window without an acknowledgement. Frames
-// beyond the bounds are dropped, and sent again.
+// These constants limit the frames queued for a mover. The source sends at most one window without an acknowledgement.
+// Frames beyond the limits are dropped and later retransmitted.
 const (
 	maxFrames     = 4 * migrate.Window
 	maxFrameBytes = 2*migrate.WindowBytes + migrate.MaxFrame
 )
 
-// inbox has the events for a mover. Its methods may be called from any goroutine and never block. Its size is bounded:
-// the newest directory, one mark for each peer, the frames, and the results of at most two orders to the shard.
+// inbox queues events for a mover. Its methods are safe for concurrent use and never block. Its size is bounded: it
+// holds the latest assignment, one reconnect per peer, a limited number of frames, and at most two shard results.
 type inbox struct {
 	wake chan struct{}
 
 	mu sync.Mutex
 	events
-	bytes int // of frames
+	bytes int // total size of the queued frame bodies
 }
 
-// events are what has happened since the mover took the last ones.
+// events holds everything that has happened since the mover last drained its inbox.
 type events struct {
-	assignment  *assignmentUpdate // the newest
+	assignment  *assignmentUpdate // only the latest update is kept
 	reconnected []topology.MemberNumber
 	frames      []receivedFrame
 	results     []shardResult
 }
 
-// known is where a shard is by the newest directory, and this node's number.
+// assignmentUpdate holds a shard's assignment in the latest topology, together with this node's number.
 type assignmentUpdate struct {
 	topology.Assignment
 	self topology.MemberNumber
 }
 
-// arrived is a frame from another node.
+// receivedFrame is a frame received from another node.
 type receivedFrame struct {
 	from  topology.MemberNumber
 	frame migrate.Frame
 }
 
-// result is the result of an order to the shard.
+// shardResult is the result of importing or exporting a chunk on the shard.
 type shardResult struct {
 	move uint64
 	err  error
 
-	// Of an import.
+	// Set by an import.
 	imported, complete bool
-	durable            bool // what has come is on the disk, if there is one
+	durable            bool // the imported data has been synced to disk
 
-	// Of an export.
+	// Set by an export.
 	chunk    []byte
 	done     bool
 	progress engine.Progress
@@ -88,7 +88,7 @@ func (in *inbox) addReconnected(to topology.MemberNumber) {
 	})
 }
 
-// arrive copies the frame's body.
+// addFrame queues a copy of f, or drops f if the inbox is full.
 func (in *inbox) addFrame(from topology.MemberNumber, f migrate.Frame) {
 	in.update(func() {
 		if len(in.frames) < maxFrames && in.bytes+len(f.Body) <= maxFrameBytes {

@@ -8,35 +8,38 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// pace keeps a move from slowing down clients. The engine asks for a chunk as soon as its window has room; the order
-// waits here until it may be carried out. While neither node serves clients, chunks follow each other as fast as the
-// nodes can. Otherwise there is one at a time, with a pause after it. There are no pauses when so much has changed
-// behind the walk that clients would have to wait for it at the end.
+// movePacer keeps a shard move from slowing down clients. The state machine requests a chunk as soon as its window
+// allows, and the request waits here until it may run.
+//
+// While neither node is serving commands, chunks are sent as fast as possible. Otherwise they are sent one at a time,
+// each followed by a pause. Pauses are skipped when so many changes have built up behind the scan cursor that clients
+// would have to wait for them at the end of the move.
 type movePacer struct {
-	pending          *migrate.ExportChunk // the waiting order, nil: none
-	requestedAt      time.Time            // when the last chunk was asked for, zero: none is in flight
-	sealing          bool                 // the shard is being sealed, so clients wait
-	pausedUntil      time.Time            // end of the pause
-	lastCommandCount uint64               // this node's count of clients' commands when it was last read
-	recentCommands   uint64               // clients' commands at both nodes since the last pause
+	pending          *migrate.ExportChunk // the request waiting to run, or nil
+	requestedAt      time.Time            // when the last chunk was requested; zero if none is in flight
+	sealing          bool                 // the shard is being sealed, so clients are blocked
+	pausedUntil      time.Time
+	lastCommandCount uint64 // this node's command count when it was last read
+	recentCommands   uint64 // client commands on both nodes since the last pause
 }
 
 const (
-	// restTimes is the longest pause after a chunk, as a multiple of the time from its order to its
-	// acknowledgement; with fewer commands of clients than that, the multiple is their number. So a move
-	// uses at most a sixth of the nodes' time while they serve clients.
+	// maxPauseFactor is the longest pause after a chunk, as a multiple of the time from its request to its
+	// acknowledgement. If clients ran fewer commands than this, their number is used as the factor. A move therefore
+	// takes at most a sixth of the nodes' time while they are busy.
 	maxPauseFactor = 5
 	minMovePause   = time.Millisecond
 	maxMovePause   = 200 * time.Millisecond
-	// patientFor is how long a move makes long pauses. After that it would rather end soon, as it may not
-	// keep up with what changes.
+	// slowMovePeriod is how long a move may use long pauses. After that it favors finishing, because it may not be
+	// keeping up with the write rate.
 	slowMovePeriod = time.Minute
-	// together is how many chunks may be in flight while there are no clients. With more, the first client
-	// to come would have to wait for them.
+	// maxIdleChunks is how many chunks may be in flight while clients are idle. A higher value would delay the next
+	// client command.
 	maxIdleChunks = 8
 )
 
-// rest begins a pause after a chunk that took so long.
+// pause starts the pause that follows a chunk. took is the chunk's round-trip time. Unless allowLong is set, the pause
+// is at most minMovePause.
 func (p *movePacer) pause(took time.Duration, allowLong bool) {
 	factor := min(maxPauseFactor, p.recentCommands)
 	p.requestedAt, p.recentCommands = time.Time{}, 0
@@ -49,7 +52,7 @@ func (p *movePacer) pause(took time.Duration, allowLong bool) {
 	p.pausedUntil = time.Now().Add(min(max(time.Duration(factor)*took, minMovePause), maxMovePause))
 }
 
-// export makes the next chunk if one is wanted and it is time for it.
+// exportChunk exports the next chunk if one has been requested and pacing allows it.
 func (v *mover) exportChunk() {
 	a := v.pacer.pending
 	if a == nil || !v.mayExport() {
@@ -77,7 +80,7 @@ func (v *mover) mayExport() bool {
 	return v.source.Status().Unacked < limit && (behind || !time.Now().Before(p.pausedUntil))
 }
 
-// rest begins a pause when all chunks were acknowledged.
+// pauseIfAcked starts a pause once all chunks have been acknowledged.
 func (v *mover) pauseIfAcked() {
 	if p := &v.pacer; !p.requestedAt.IsZero() && p.pending != nil && v.source.Status().Unacked == 0 {
 		p.recentCommands += v.commandDelta()
@@ -85,20 +88,21 @@ func (v *mover) pauseIfAcked() {
 	}
 }
 
-// commands returns how many commands this node has run since the last call, for clients of any node.
+// commandDelta returns how many client commands this node has run since the previous call, including forwarded ones.
 func (v *mover) commandDelta() uint64 {
 	now, before := v.g.CommandCounter()(), v.pacer.lastCommandCount
 	v.pacer.lastCommandCount = now
 	return now - before
 }
 
-// An acknowledgement has the number of commands that the target has run since the last one.
+// appendCommandCount appends the body of an acknowledgement: the number of commands that the target has run since its
+// previous acknowledgement.
 
 func (v *mover) appendCommandCount(body []byte) []byte {
 	return binary.AppendUvarint(body, v.commandDelta())
 }
 
 func (v *mover) readCommandCount(body []byte) {
-	n, _ := binary.Uvarint(body) // 0: it does not say
+	n, _ := binary.Uvarint(body) // 0 if the count is missing
 	v.pacer.recentCommands += n
 }

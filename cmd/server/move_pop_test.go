@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// pop waits at all queues.
+// pop blocks on all queues and records the popped element.
 func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 	v, err := c.BLPop(ctx, time.Second, "queue0", "queue1", "queue2", "queue3", "queue4").Result()
 	if errors.Is(err, redis.Nil) {
@@ -26,8 +26,8 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 	return nil
 }
 
-// Lists whose last elements are popped while their shards move lose nothing: what a
-// saga has taken out and puts back travels too.
+// No element is lost when a list's last elements are popped while its shard moves. An element that a saga removes and
+// then restores must move too.
 func TestPopsWhileMoving(t *testing.T) {
 	s := newMoveRig(t, 3, 16)
 	l := newWorkload(s)
@@ -37,8 +37,7 @@ func TestPopsWhileMoving(t *testing.T) {
 	l.runWithMoves()
 }
 
-// Moves that race with the clients' coming, with pushes and with clients that give up
-// serve each client at most once and lose nothing.
+// When moves race with clients that block and with pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
 	s := newMoveRig(t, 3, 6)
 	stop := make(chan struct{})
@@ -59,7 +58,7 @@ func TestBlockedRaces(t *testing.T) {
 	moving.Wait()
 	s.settle()
 	if n := s.clients[0].DBSize(t.Context()).Val(); n != 0 {
-		t.Errorf("%d keys are left", n)
+		t.Errorf("%d keys remain, want 0", n)
 	}
 	for _, c := range s.clients {
 		s.awaitBlocked(c, 0)

@@ -15,11 +15,11 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// movePatience is how long tests wait for what must happen.
+// moveTimeout bounds waits in the move tests.
 const moveTimeout = 30 * time.Second
 
-// stage is nodes in this process and what stands for their catalog: it begins and
-// ends moves, and each node learns of it after a while, not of every state.
+// moveRig is a set of in-process nodes with a fake catalog that starts and ends moves. Nodes receive topology changes
+// with a delay, and may skip intermediate versions.
 type moveRig struct {
 	t       testing.TB
 	nodes   []*server.Gateway
@@ -27,10 +27,10 @@ type moveRig struct {
 
 	mu            sync.Mutex
 	d             *topology.Topology
-	lag           time.Duration // at most, until a node learns
+	lag           time.Duration // maximum delay before a node receives a topology
 	updates       []chan struct{}
 	move          uint64
-	dropProposals bool // proposals are lost
+	dropProposals bool // proposals are dropped
 	commits       int
 	aborts        int
 	done          sync.WaitGroup
@@ -79,11 +79,11 @@ func (s *moveRig) deliverTopology(i int, told chan struct{}) {
 		s.mu.Unlock()
 		mine.Self = topology.MemberNumber(i + 1)
 		s.nodes[i].ApplyTopology(&mine)
-		s.nodes[i].ApplyTopology(&mine) // which does no harm
+		s.nodes[i].ApplyTopology(&mine) // applying the same topology twice must be harmless
 	}
 }
 
-// change makes the next directory.
+// change publishes a new topology, as modified by f.
 func (s *moveRig) change(f func(d *topology.Topology)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +105,7 @@ func (s *moveRig) changeLocked(f func(d *topology.Topology)) {
 	}
 }
 
-// begin starts a move and returns its identity, 0 if the shard is there or moving.
+// begin starts a move and returns its ID. It returns 0 if the shard is already on that node or is moving.
 func (s *moveRig) begin(shard int, to topology.MemberNumber) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,11 +120,11 @@ func (s *moveRig) begin(shard int, to topology.MemberNumber) (move uint64) {
 }
 
 var (
-	errLost      = errors.New("the proposal is lost")
+	errLost      = errors.New("proposal dropped")
 	errNotMoving = errors.New("no such move")
 )
 
-// EndMove is the catalog's.
+// EndMove implements the catalog's side of ending a move.
 func (s *moveRig) EndMove(_ context.Context, shard int, move uint64, commit bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +153,7 @@ func (s *moveRig) end(shard int, commit bool) {
 	})
 }
 
-// abortAll ends all moves, as the catalog does when a node goes away.
+// abortAll aborts all moves, as the catalog does when a node goes down.
 func (s *moveRig) abortAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,10 +170,10 @@ func (s *moveRig) assigned(shard int) topology.Assignment {
 	return s.d.Assignments[shard]
 }
 
-// settle waits until nothing moves and all nodes know that.
+// settle waits until no shard is moving and all nodes have the latest topology.
 func (s *moveRig) settle() {
 	s.t.Helper()
-	s.eventually("moves end", func() bool {
+	s.eventually("moves to finish", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, p := range s.d.Assignments {
@@ -194,12 +194,12 @@ func (s *moveRig) eventually(what string, f func() bool) {
 	s.t.Helper()
 	for deadline := time.Now().Add(moveTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("%s: not in time", what)
+			s.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// carry moves a shard and waits for it.
+// moveShard moves a shard and waits for the move to finish.
 func (s *moveRig) moveShard(shard int, to topology.MemberNumber) {
 	s.t.Helper()
 	if s.begin(shard, to) == 0 {
@@ -207,11 +207,11 @@ func (s *moveRig) moveShard(shard int, to topology.MemberNumber) {
 	}
 	s.settle()
 	if at := s.assigned(shard).Primary; at != to {
-		s.t.Fatalf("shard %d is at %d, not %d", shard, at, to)
+		s.t.Fatalf("shard %d is on node %d, want %d", shard, at, to)
 	}
 }
 
-// shuffle moves shards at random, one each pause or so, until stop is closed.
+// shuffle starts random moves, on average one per pause, until stop is closed.
 func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 	for {
 		select {
@@ -223,7 +223,7 @@ func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 	}
 }
 
-// standing returns how many keys of a shard clients wait at.
+// blockedKeys returns the number of keys in a shard on which clients are blocked.
 func (s *moveRig) blockedKeys(index int) (n int) {
 	g := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})

@@ -10,25 +10,25 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// moveTick is how often the engine of a move is told the time.
+// moveTick is how often a move's state machine is ticked.
 const moveTick = migrate.PollInterval * time.Millisecond
 
-// mover drives one shard's moves from or to this node, one after the other. Its goroutine feeds their engines with
-// events and carries out their actions. The shard gets the orders of all moves in their order.
+// mover drives the successive moves of one shard from or to this node. Its goroutine feeds events to the move's state
+// machine and executes the resulting actions. The shard receives the actions of all its moves in order.
 type mover struct {
 	*moveManager
 	shard  int
 	handle *shard.Handle
 	in     inbox
-	status atomic.Pointer[session.MoveStatus] // of a source, nil: there is none
+	status atomic.Pointer[session.MoveStatus] // nil unless this node is the source of a move
 
-	// Of the goroutine.
-	source     *migrate.Source // at most one of source and target is not nil
+	// The remaining fields belong to the mover's goroutine.
+	source     *migrate.Source // at most one of source and target is non-nil
 	target     *migrate.Target
-	initial    topology.Assignment // where the shard was when the move began
+	initial    topology.Assignment // the shard's assignment when the move began
 	startedAt  time.Time
-	sealedAt   atomic.Int64  // when the shard was sealed, nanoseconds since began; 0: it was not
-	proposedAt time.Duration // when the catalog was first asked to commit, since began; 0: it was not
+	sealedAt   atomic.Int64  // when the shard was sealed, in nanoseconds since started; 0 if it was not
+	proposedAt time.Duration // when the commit was first proposed, relative to started; 0 if it was not
 	proposal   *proposal
 	pacer      movePacer
 }
@@ -39,7 +39,7 @@ func newMover(m *moveManager, shard int) *mover {
 	return v
 }
 
-// run runs until the shard does not move any more.
+// run processes events until the shard is no longer moving.
 func (v *mover) run() {
 	ticker := time.NewTicker(moveTick)
 	defer ticker.Stop()
@@ -54,7 +54,8 @@ func (v *mover) run() {
 	}
 }
 
-// step feeds events to the engines. It survives a panic in one, which would end the node with all its data.
+// step feeds events to the state machines. It recovers from panics, which would otherwise crash the node and lose its
+// in-memory data.
 func (v *mover) step(ev events) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -84,7 +85,7 @@ func (v *mover) step(ev events) {
 	}
 }
 
-// learn follows a newer directory. It may end a move and begin the next one.
+// handleAssignment applies a new assignment of the shard, which may end one move and begin the next.
 func (v *mover) handleAssignment(k assignmentUpdate) {
 	if s := v.source; s != nil {
 		if v.execute(s.Assigned(k.Assignment, v.now())); s.Done() {
@@ -103,7 +104,7 @@ func (v *mover) handleAssignment(k assignmentUpdate) {
 	case k.Primary:
 		v.begin(k.Assignment)
 		if p := v.g.storage.replication; p != nil && p.SwapRoles(v.ctx, v.shard, k.MoveTarget) {
-			return // the newer directory is known already
+			return // the switchover is done and the new topology has been applied
 		}
 		v.source = migrate.NewSource(v.shard, k.Assignment, v.now())
 		v.execute(v.source.Begin(v.now()))
@@ -118,11 +119,11 @@ func (v *mover) begin(p topology.Assignment) {
 	v.initial, v.startedAt = p, time.Now()
 	v.sealedAt.Store(0)
 	v.proposedAt, v.pacer = 0, movePacer{}
-	v.commandDelta() // those of before do not count
-	v.g.log.Info("a shard begins to move", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.MoveTarget)
+	v.commandDelta() // ignore commands that ran before the move
+	v.g.log.Info("shard move started", "shard", v.shard, "move", p.MoveID, "from", p.Primary, "to", p.MoveTarget)
 }
 
-// ended logs the end of a move, and forgets it.
+// finish logs the outcome of the current move and clears its state.
 func (v *mover) finish(current topology.Assignment) {
 	verdict := migrate.OutcomeOf(v.initial, current)
 	log := v.g.log.With("shard", v.shard, "move", v.initial.MoveID, "from", v.initial.Primary, "to", v.initial.MoveTarget,
@@ -142,18 +143,18 @@ func (v *mover) finish(current topology.Assignment) {
 	}
 	switch {
 	case v.target != nil && v.target.Err() != nil:
-		log.Error("a shard has moved without its data, and stays closed", "error", v.target.Err())
+		log.Error("shard moved without its data and remains closed", "error", v.target.Err())
 	case verdict == migrate.Committed || verdict == migrate.SwitchedOver:
-		log.Info("a shard has moved")
+		log.Info("shard move complete")
 	default:
-		log.Warn("a shard has not moved")
+		log.Warn("shard move did not complete")
 	}
 	v.cancelProposal()
 	v.source, v.target = nil, nil
 	v.status.Store(nil)
 }
 
-// relink tells an engine that there is a stream to a peer again.
+// handleReconnect notifies the state machine if node n, which has reconnected, is the other side of the move.
 func (v *mover) handleReconnect(n topology.MemberNumber) {
 	switch {
 	case v.source != nil && n == v.initial.MoveTarget:
@@ -188,8 +189,8 @@ func (v *mover) handleResult(r *shardResult) {
 	}
 }
 
-// keep makes a complete import durable, and then settles its result. The source drops its data once the move is
-// committed, so a loss of power must not take more than the last writes, as it may elsewhere.
+// syncImport syncs a completed import to disk and then queues its result again. The source drops its data once the move
+// commits, so without the sync a power loss could lose the whole shard instead of only the latest writes.
 func (v *mover) syncImport(r shardResult) {
 	r.durable = true
 	v.wg.Go(func() {
@@ -200,7 +201,7 @@ func (v *mover) syncImport(r shardResult) {
 	})
 }
 
-// report updates the status.
+// updateStatus publishes the move's progress for Gateway.Moves.
 func (v *mover) updateStatus() {
 	s := v.source
 	if s == nil {

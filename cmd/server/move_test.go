@@ -13,8 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// load is clients on all nodes that write as fast as they can, and know what must be
-// there afterwards.
+// workload runs clients on all nodes that write as fast as they can, and tracks the expected final state.
 type workload struct {
 	s       *moveRig
 	stop    chan struct{}
@@ -43,7 +42,7 @@ func newWorkload(s *moveRig) *workload {
 	return l
 }
 
-// client runs f again and again.
+// client calls f in a loop until the workload stops.
 func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, who, n int) error) {
 	l.done.Go(func() {
 		for n := 0; ; n++ {
@@ -73,13 +72,13 @@ redis.call('SET', KEYS[1], have - ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])
 return have`)
 
-// pay moves money between two accounts, which are on any two shards.
+// transfer moves money between two accounts on arbitrary shards.
 func (l *workload) transfer(ctx context.Context, c *redis.Client, who, n int) error {
 	from, to := fmt.Sprint("account", (n*3+who)%loadKeys), fmt.Sprint("account", (n*5+1)%loadKeys)
 	return transferScript.Run(ctx, c, []string{from, to}, n%10).Err()
 }
 
-// both increments two keys as one.
+// incrPair increments two keys atomically.
 func (l *workload) incrPair(ctx context.Context, c *redis.Client, who, n int) error {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Incr(ctx, fmt.Sprint("left", (n+who)%loadKeys))
@@ -89,7 +88,7 @@ func (l *workload) incrPair(ctx context.Context, c *redis.Client, who, n int) er
 	return err
 }
 
-// remember writes a pipeline and reads it.
+// readOwnWrites sends a pipeline of writes and reads, and checks that each read sees the preceding write.
 func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, who, n int) error {
 	p := c.Pipeline()
 	gets := make([]*redis.StringCmd, 8)
@@ -103,7 +102,7 @@ func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, who, n in
 	}
 	for i, g := range gets {
 		if g.Val() != fmt.Sprint(n) {
-			return fmt.Errorf("own%d:%d is %s, not %d", who, i, g.Val(), n)
+			return fmt.Errorf("own%d:%d is %s, want %d", who, i, g.Val(), n)
 		}
 	}
 	return nil
@@ -115,7 +114,7 @@ func (l *workload) push(ctx context.Context, c *redis.Client, who, n int) error 
 	return c.RPush(ctx, fmt.Sprint("queue", n%5), v).Err()
 }
 
-// end stops the clients and checks that nothing is lost, and nothing done twice.
+// stopAndVerify stops the clients and checks that no write was lost or applied twice.
 func (l *workload) stopAndVerify() {
 	t, ctx := l.s.t, l.s.t.Context()
 	close(l.stop)
@@ -135,31 +134,31 @@ func (l *workload) stopAndVerify() {
 		money += n
 	}
 	if money != 1000*loadKeys {
-		t.Errorf("there is %d in all, want %d", money, 1000*loadKeys)
+		t.Errorf("the balances add up to %d, want %d", money, 1000*loadKeys)
 	}
 	for i := range 5 {
 		for _, v := range c.LRange(ctx, fmt.Sprint("queue", i), 0, -1).Val() {
 			if _, twice := l.popped.LoadOrStore(v, true); twice {
-				t.Errorf("%s was popped, and is there", v)
+				t.Errorf("%s was popped but is still in a queue", v)
 			}
 		}
 	}
 	l.pushed.Range(func(v, _ any) bool {
 		if _, there := l.popped.Load(v); !there {
-			t.Errorf("%s was pushed and is lost", v)
+			t.Errorf("%s was pushed but is lost", v)
 		}
 		return true
 	})
 	for who := range l.s.clients {
 		for i := range 8 {
 			if ttl := c.TTL(ctx, fmt.Sprint("own", who, ":", i)).Val(); ttl < 50*time.Minute || ttl > time.Hour {
-				t.Errorf("own%d:%d lives for %v", who, i, ttl)
+				t.Errorf("own%d:%d has TTL %v", who, i, ttl)
 			}
 		}
 	}
 }
 
-// whileShuffled ends the load after shards have moved there and back for a while.
+// runWithMoves moves shards at random for a while, and then stops and verifies the workload.
 func (l *workload) runWithMoves() {
 	s, stop := l.s, make(chan struct{})
 	var moving sync.WaitGroup
@@ -168,14 +167,14 @@ func (l *workload) runWithMoves() {
 	close(stop)
 	moving.Wait()
 	l.stopAndVerify()
-	s.t.Logf("%d commands, %d moves, %d given up", l.ops.Load(), s.commits, s.aborts)
+	s.t.Logf("%d commands, %d moves committed, %d aborted", l.ops.Load(), s.commits, s.aborts)
 	if s.commits < 20 {
-		s.t.Errorf("only %d moves", s.commits)
+		s.t.Errorf("only %d moves committed", s.commits)
 	}
 }
 
-// Shards move there and back while clients on all nodes write: no client sees an
-// error, nothing is lost and nothing done twice.
+// While shards move back and forth and clients on all nodes write, no client sees an error and no write is lost or
+// applied twice.
 func TestMovesUnderLoad(t *testing.T) {
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {
@@ -187,8 +186,7 @@ func TestMovesUnderLoad(t *testing.T) {
 	}
 }
 
-// Everything that a shard has comes along: large values in pieces, and how long keys
-// live.
+// A move transfers all of a shard's data, including TTLs and large values that span several chunks.
 func TestMoveTransfersAllData(t *testing.T) {
 	s := newMoveRig(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]
@@ -218,7 +216,7 @@ func TestMoveTransfersAllData(t *testing.T) {
 		}
 		for _, c := range []*redis.Client{a, b} {
 			if n := c.HLen(ctx, key).Val(); n != fields {
-				t.Fatalf("%d fields", n)
+				t.Fatalf("the hash has %d fields", n)
 			}
 			for i := 0; i < fields; i += 997 {
 				if v := c.HGet(ctx, key, fmt.Sprint("field", i)).Val(); v != fmt.Sprint(i) {
@@ -229,7 +227,7 @@ func TestMoveTransfersAllData(t *testing.T) {
 				t.Errorf("the string has %d bytes", len(v))
 			}
 			if ttl := c.TTL(ctx, tagged("mortal")).Val(); ttl < 50*time.Minute || ttl > time.Hour {
-				t.Errorf("it lives for %v", ttl)
+				t.Errorf("TTL is %v, want about an hour", ttl)
 			}
 			if v := c.LRange(ctx, tagged("list"), 0, -1).Val(); len(v) != 3 || v[2] != "3" {
 				t.Errorf("the list is %q", v)
@@ -243,6 +241,6 @@ func TestMoveTransfersAllData(t *testing.T) {
 		}
 	}
 	if n := b.DBSize(ctx).Val(); n != 6 {
-		t.Errorf("%d keys in all", n)
+		t.Errorf("got %d keys, want 6", n)
 	}
 }

@@ -4,12 +4,11 @@ import (
 	"testing"
 )
 
-// TestNoTouch: what a client with CLIENT NO-TOUCH does with keys does not count as a use of them, on whichever node they are,
-// but for TOUCH.
+// TestNoTouch verifies that with CLIENT NO-TOUCH, no command except TOUCH counts as a key access, on any node.
 func TestNoTouch(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
-	for _, c := range clients { // these nodes have no catalog, which would tell the others
+	for _, c := range clients { // there is no catalog to propagate the setting
 		if err := c.ConfigSet(ctx, "maxmemory-policy", "allkeys-lfu").Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +24,7 @@ func TestNoTouch(t *testing.T) {
 	}
 	used := func(line ...any) (total int64) {
 		t.Helper()
-		const initial = 5 // the first use after that always counts
+		const initial = 5 // the initial LFU counter, from which the first access always increments
 		if err := clients[1].Do(ctx, "CONFIG", "SET", "lfu-decay-time", 0).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -52,10 +51,10 @@ func TestNoTouch(t *testing.T) {
 		{"SORT", "list", "BY", "nosort", "GET", "*"}, {"STRLEN", "f"},
 	} {
 		if n := used(line...); n != 0 {
-			t.Errorf("%v counts as %d uses", line, n)
+			t.Errorf("%v counted as %d accesses, want 0", line, n)
 		}
 	}
 	if n := used(append([]any{"TOUCH"}, keys...)...); n != int64(len(keys)) {
-		t.Errorf("TOUCH counts as %d uses, want %d", n, len(keys))
+		t.Errorf("TOUCH counted as %d accesses, want %d", n, len(keys))
 	}
 }

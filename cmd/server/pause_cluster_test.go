@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestPauseOfAllNodes: CLIENT PAUSE at one node keeps the clients of all back, until CLIENT UNPAUSE at any.
+// TestClusterWidePause verifies that CLIENT PAUSE on one node pauses the clients of all nodes until CLIENT UNPAUSE on
+// any node.
 func TestClusterWidePause(t *testing.T) {
 	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
@@ -18,7 +19,7 @@ func TestClusterWidePause(t *testing.T) {
 	}
 	for range 10 {
 		if err := clients[1].Get(ctx, "k").Err(); err == nil {
-			t.Fatal("a write has not waited")
+			t.Fatal("a write ran during the pause")
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -32,26 +33,28 @@ func TestClusterWidePause(t *testing.T) {
 	}
 }
 
-// TestPauseKeepsKeys: during a pause the data does not change. A key whose time comes is not seen, and goes afterwards.
+// TestPauseDefersExpiry verifies that data does not change during a pause. An expired key is hidden, but only deleted
+// afterwards.
 func TestPauseDefersExpiry(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	w, key := dialRESP(t, nodes[0]), keysOn(nodes, 0)[1]
-	for life := 200; do(t, clients[0], "EXISTS", key) == "0"; life *= 2 { // again, if the machine has stalled
+	// Retry if the key expired before the pause began.
+	for life := 200; do(t, clients[0], "EXISTS", key) == "0"; life *= 2 {
 		expect(t, clients[0], "OK", "CLIENT", "UNPAUSE")
 		expect(t, clients[0], "OK", "SET", key, 1, "PX", life)
 		w.send("UNWATCH", "WATCH "+key, "CLIENT PAUSE 100000 WRITE")
 		w.expect("+OK", "+OK", "+OK")
 	}
-	until(t, "the key's time has come", func() bool { return do(t, clients[0], "EXISTS", key) == "0" })
-	time.Sleep(300 * time.Millisecond) // some ticks
+	until(t, "the key to expire", func() bool { return do(t, clients[0], "EXISTS", key) == "0" })
+	time.Sleep(300 * time.Millisecond) // a few ticks
 	expect(t, clients[2], "1", "DBSIZE")
 	w.send("MULTI", "PING", "EXEC")
 	w.expect("+OK", "+QUEUED")
 	w.SetReadDeadline(time.Now().Add(longTimeout))
 	if line, _ := w.in.ReadString('\n'); line != "*-1\r\n" {
-		t.Errorf("WATCH has not seen the key's end: %q", line)
+		t.Errorf("WATCH did not detect the expiry: %q", line)
 	}
 	expect(t, clients[1], "OK", "CLIENT", "UNPAUSE")
 	expect(t, clients[0], "OK", "SET", key, 2, "PX", 1)
-	until(t, "keys expire again", func() bool { return do(t, clients[0], "DBSIZE") == "0" })
+	until(t, "keys to expire again", func() bool { return do(t, clients[0], "DBSIZE") == "0" })
 }

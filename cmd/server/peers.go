@@ -13,13 +13,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// StreamTLS is how the streams between nodes are encrypted.
+// PeerTLS configures mutual TLS for connections between nodes.
 type PeerTLS struct {
 	Client func(host string) *tls.Config
 	Server *tls.Config
 }
 
-// openStreams makes the streams to other nodes, which are dialled once there are any.
+// initPeers creates the peer network and registers the node's topics. Connections are dialed once the topology lists
+// other members.
 func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
 	o := peer.Options{
 		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
@@ -52,7 +53,7 @@ func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
 	g.sagas.SetPeers(g.peers)
 }
 
-// Follow makes the node follow a newer directory. Calls must not overlap.
+// ApplyTopology applies a newer topology to all parts of the node. Calls must not overlap.
 func (g *Gateway) ApplyTopology(d *topology.Topology) {
 	before := g.Node.Env.Topology.Load()
 	if p, prev, cur := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
@@ -72,13 +73,13 @@ func (g *Gateway) ApplyTopology(d *topology.Topology) {
 	}
 }
 
-// Joined tells whether there is a stream to a member, or it is this node.
+// Connected reports whether the given member is this node or has an open peer connection.
 func (g *Gateway) Connected(number topology.MemberNumber) bool {
 	return number == g.Node.Env.Topology.Load().Self || g.peers.Reachable(number)
 }
 
-// Load returns a function that tells how many commands the node has run, for clients of any node. Work in the background
-// makes pauses while that grows.
+// CommandCounter returns a function that reports how many client commands the node has run, including forwarded ones.
+// Background work slows down while the count is rising.
 func (g *Gateway) CommandCounter() func() uint64 {
 	return func() uint64 {
 		if g.peers == nil {

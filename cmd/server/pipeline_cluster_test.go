@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestPipelinedMoves: clients that send many moves from one busy queue to another on another node at once get each
-// element once, in the order of the queue.
+// TestPipelinedListMoves has clients pipeline many LMOVEs between two busy lists on different nodes. Each element must
+// be moved once, in queue order.
 func TestPipelinedListMoves(t *testing.T) {
 	const elements, pipeline, perNode = 3000, 16, 2
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -51,7 +51,7 @@ func TestPipelinedListMoves(t *testing.T) {
 					}
 					mu.Lock()
 					if n <= last || seen[n] {
-						t.Errorf("%d came after %d, before: %v", n, last, seen[n])
+						t.Errorf("got %d after %d (duplicate: %v)", n, last, seen[n])
 					}
 					last, seen[n] = n, true
 					mu.Unlock()
@@ -61,11 +61,11 @@ func TestPipelinedListMoves(t *testing.T) {
 	}
 	wg.Wait()
 	if taken, err := clients[1].LRange(ctx, "taken", 0, -1).Result(); err != nil || len(taken) != elements || len(seen) != elements {
-		t.Fatalf("%d elements were taken, %d are there: %v", len(seen), len(taken), err)
+		t.Fatalf("%d elements were returned and %d are in the destination: %v", len(seen), len(taken), err)
 	} else {
 		for i := range taken {
 			if taken[i] != fmt.Sprint(i) {
-				t.Fatalf("%s is at %d", taken[i], i)
+				t.Fatalf("element %s is at index %d", taken[i], i)
 			}
 		}
 	}

@@ -30,8 +30,8 @@ func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
 	if needsClusterModePort {
 		ports["cluster-mode-port"] = &cfg.ClusterModePort
 	}
-	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // Nobody needs to know the inner ports of an isolated node.
-		c := *cfg.Cluster // The caller's copy stays as it is.
+	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
+		c := *cfg.Cluster // Do not modify the caller's ClusterConfig.
 		cfg.Cluster = &c
 		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
 	}
@@ -41,7 +41,7 @@ func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
 		}
 		port := DerivedPort(flag, l.clientAddr.Port)
 		if problem := portProblem(l.internalHost(cfg), port); problem != "" {
-			return fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: give --%[1]s, or another --port",
+			return fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: set --%[1]s or choose another --port",
 				flag, port, l.clientAddr.Port, portOffsets[flag], problem)
 		}
 		*ports[flag] = port
@@ -50,14 +50,14 @@ func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
 	return nil
 }
 
-// portProblem says why a port cannot be used, or returns "". Other failures are reported when the port is opened.
+// portProblem describes why a port cannot be used, or returns "". Other failures are reported when the port is opened.
 func portProblem(host string, port int) string {
 	if port > math.MaxUint16 {
 		return "is out of range"
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return "is taken"
+		return "is already in use"
 	}
 	if err == nil {
 		l.Close()

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// atSlots connects to the nodes of a Redis Cluster, one by one.
+// clusterModeClients returns a plain client for the cluster-mode port of each node.
 func clusterModeClients(t *testing.T, nodes []*server.Gateway) (clients []*redis.Client) {
 	t.Helper()
 	for _, g := range nodes {
@@ -30,7 +30,7 @@ func sorted(list []string) []string {
 	return list
 }
 
-// scanAll walks over all keys that a client sees.
+// scanAll returns all keys that SCAN shows to a client.
 func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 	t.Helper()
 	it := c.Scan(t.Context(), 0, "", 7).Iterator()
@@ -43,9 +43,8 @@ func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 	return keys
 }
 
-// TestNodesAddUp: at the ports of a Redis Cluster each node answers for its own part, so
-// that clients who ask all of them and add up see everything once; at the plain ports
-// each answers for all.
+// TestClusterModeKeyspaceIsPerNode verifies that on the cluster-mode port each node reports only its own keys, so that
+// clients that query all nodes see each key once. On the client port each node reports the whole cluster.
 func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	slots := clusterModeClients(t, nodes)
@@ -53,7 +52,7 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 	var all []string
 	for i := range 100 {
 		all = append(all, fmt.Sprint("key:", i))
-		if err := slots[i%3].Set(ctx, all[i], i, 0).Err(); err != nil { // any node takes any key
+		if err := slots[i%3].Set(ctx, all[i], i, 0).Err(); err != nil { // any node accepts any key
 			t.Fatal(err)
 		}
 	}
@@ -73,11 +72,11 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 		listed, scanned = append(listed, keys...), append(scanned, scanAll(t, c)...)
 		for range 20 {
 			if k, err := c.RandomKey(ctx).Result(); err != nil || !slices.Contains(keys, k) {
-				t.Fatalf("node %d draws %q, %v", i, k, err)
+				t.Fatalf("RANDOMKEY on node %d returned %q, %v", i, k, err)
 			}
 		}
 		if info := c.Info(ctx, "keyspace").Val(); !strings.Contains(info, fmt.Sprintf("db0:keys=%d,", n)) {
-			t.Errorf("node %d with %d keys says %q", i, n, info)
+			t.Errorf("node %d has %d keys, but INFO says %q", i, n, info)
 		}
 		cmds, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.DBSize(ctx)
@@ -86,15 +85,15 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 			return nil
 		})
 		if err != nil || cmds[0].(*redis.IntCmd).Val() != n || cmds[1].(*redis.Cmd).Val() != n || slices.Contains(cmds[2].(*redis.SliceCmd).Val(), nil) {
-			t.Errorf("in a transaction node %d says %v, %v", i, cmds, err)
+			t.Errorf("transaction on node %d returned %v, %v", i, cmds, err)
 		}
 	}
 	if size != int64(len(all)) || !slices.Equal(sorted(listed), all) || !slices.Equal(sorted(scanned), all) {
-		t.Errorf("together they have %d keys, list %d, scan %d", size, len(listed), len(scanned))
+		t.Errorf("in total, DBSIZE counts %d keys, KEYS %d and SCAN %d", size, len(listed), len(scanned))
 	}
 	for i, c := range plain {
 		if n := c.DBSize(ctx).Val(); n != size || !slices.Equal(sorted(scanAll(t, c)), all) {
-			t.Errorf("a plain port has %d keys (node %d)", n, i)
+			t.Errorf("the client port reports %d keys (node %d)", n, i)
 		}
 	}
 	emptied := slots[1].DBSize(ctx).Val()
@@ -102,15 +101,15 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := plain[0].DBSize(ctx).Val(); left != size-emptied {
-		t.Errorf("FLUSHALL at one node of %d keys leaves %d of %d", emptied, left, size)
+		t.Errorf("FLUSHALL on a node with %d keys left %d of %d", emptied, left, size)
 	}
 	if err := plain[2].FlushDB(ctx).Err(); err != nil || plain[0].DBSize(ctx).Val() != 0 {
-		t.Errorf("FLUSHDB at a plain port leaves some: %v", err)
+		t.Errorf("FLUSHDB on the client port left keys behind: %v", err)
 	}
 }
 
-// TestListenersAddUp: a message reaches each subscriber once, wherever it was said;
-// what tells of subscribers and clients is each node's own where clients add up.
+// TestClusterModeSubscribersArePerNode verifies that a message reaches each subscriber once, wherever it is published,
+// and that the cluster-mode port reports only the node's own subscribers and clients.
 func TestClusterModeSubscribersArePerNode(t *testing.T) {
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	slots := clusterModeClients(t, nodes)
@@ -138,13 +137,13 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 		t.Errorf("the nodes add up to %d subscriptions, %d channels, %d subscribers", counted, listening, clients)
 	}
 	if n := plain[0].PubSubNumSub(ctx, "news").Val()["news"]; n != 4 {
-		t.Errorf("a plain port knows %d subscriptions", n)
+		t.Errorf("the client port reports %d subscriptions, want 4", n)
 	}
 	for i, c := range append(slots, plain...) {
 		if n, err := c.Publish(ctx, "news", i).Result(); err != nil || n != 4 {
-			t.Errorf("message %d went to %d, %v", i, n, err)
+			t.Errorf("message %d reached %d subscribers, want 4 (error %v)", i, n, err)
 		}
-		for j, sub := range subs { // each gets it before the next is said, and nothing between
+		for j, sub := range subs { // each subscriber gets this message, and no other, before the next is published
 			if m, err := sub.ReceiveMessage(ctx); err != nil || m.Payload != fmt.Sprint(i) {
 				t.Fatalf("subscriber %d: %v %v, want message %d", j, m, err, i)
 			}
@@ -152,8 +151,8 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 	}
 }
 
-// TestEventsAddUp: clients of a Redis Cluster listen to keyspace events at every node,
-// and get each once; at a plain port one has them all.
+// TestClusterModeEventsArePerNode verifies that a cluster-mode client that subscribes to keyspace events on every node
+// gets each event once. On the client port, one subscription gets all events.
 func TestClusterModeEventsArePerNode(t *testing.T) {
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -186,8 +185,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		}
 	}
 	sort.Strings(all)
-	// A node passes its own events on before any message, so none is missing once the ends
-	// are there.
+	// A node delivers its own events before any later message, so all events have arrived once the "end" messages have.
 	heard := func(sub *redis.PubSub, enough func(key string) bool) {
 		for {
 			m, err := sub.ReceiveMessage(ctx)
@@ -202,7 +200,7 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 	var got []string
 	heard(one, func(key string) bool { got = append(got, key); return len(got) == len(all) })
 	if !slices.Equal(sorted(got), all) {
-		t.Errorf("at a plain port: %q", got)
+		t.Errorf("events on the client port: %q", got)
 	}
 	for _, c := range plain {
 		if err := c.Publish(ctx, "end", "").Err(); err != nil {
@@ -222,12 +220,12 @@ func TestClusterModeEventsArePerNode(t *testing.T) {
 		})
 	}
 	if !slices.Equal(sorted(got), all) {
-		t.Errorf("the nodes of a Redis Cluster together: %q", got)
+		t.Errorf("events on all cluster-mode ports: %q", got)
 	}
 }
 
-// TestPlainPortIsNoCluster: where one node of several is asked, CLUSTER is refused as a
-// redis-server on its own refuses it, and nothing tells of other nodes.
+// TestClientPortRejectsClusterCommands verifies that the client port rejects cluster commands just as a standalone
+// redis-server does, even in a multi-node cluster.
 func TestClientPortRejectsClusterCommands(t *testing.T) {
 	_, plain := startStaticCluster(t, 2, 4, false)
 	const refused = "ERR This instance has cluster support disabled"
@@ -242,12 +240,12 @@ func TestClientPortRejectsClusterCommands(t *testing.T) {
 	}
 }
 
-// TestInfoOfANode: at a port of a Redis Cluster a node tells of itself. So it asks nobody, and
-// answers also while others, or itself, come and go.
+// TestClusterModeInfoIsLocal verifies that INFO on the cluster-mode port contacts no other node, so that it keeps
+// working while nodes join and leave.
 func TestClusterModeInfoIsLocal(t *testing.T) {
 	nodes, _ := startStaticCluster(t, 2, 4, false)
 	c, asked := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.Messages
-	for deadline := time.Now().Add(10 * time.Second); ; { // a shard of its own may be busy for a moment
+	for deadline := time.Now().Add(10 * time.Second); ; { // retry, because a local shard may be briefly busy
 		before := asked.Load()
 		if err := c.Info(t.Context()).Err(); err != nil {
 			t.Fatal(err)
@@ -256,7 +254,7 @@ func TestClusterModeInfoIsLocal(t *testing.T) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("it asks other nodes")
+			t.Fatal("INFO sends messages to other nodes")
 		}
 	}
 }

@@ -20,27 +20,27 @@ import (
 	"github.com/troupedb/troupe/gateway/pubsub"
 )
 
-// choirPatience is how long a test waits for what must happen at last.
+// pubsubTimeout bounds waits in the pub/sub tests.
 const pubsubTimeout = 20 * time.Second
 
-// choir is a cluster in this process, whose directory a test changes.
+// pubsubCluster is an in-process cluster whose topology the test controls.
 type pubsubCluster struct {
 	t       testing.TB
 	nodes   []*server.Gateway
 	clients []*redis.Client
 	topo    topology.Topology
-	members []topology.Member // also those that have not joined yet
+	members []topology.Member // includes nodes that have not joined yet
 	loops   int
-	refused [3]uint64 // streams, before their nodes were known
+	refused [3]uint64 // connections refused before their nodes were members
 }
 
-// newChoir starts n nodes of which the first members are in the cluster.
+// newPubsubCluster starts n nodes, of which the first members form the cluster.
 func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluster {
 	t.Helper()
 	const shards = 8
 	loops := 2
 	if portable {
-		loops = 1 // of the streams
+		loops = 1 // the portable driver has one connection per peer
 	}
 	c := &pubsubCluster{t: t, loops: loops, topo: topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), ClusterName: "choir",
@@ -76,17 +76,17 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 	t.Cleanup(func() {
 		for i, g := range c.nodes {
 			if n := g.Server.Stats.Recovered.Load(); n > 0 {
-				t.Errorf("node %d has survived %d panics", i+1, n)
+				t.Errorf("node %d recovered from %d panics", i+1, n)
 			}
 			if n := g.Server.PeerNet.Refused() - c.refused[i]; n > 0 {
-				t.Errorf("node %d has refused %d frames or streams", i+1, n)
+				t.Errorf("node %d refused %d frames or connections", i+1, n)
 			}
 		}
 	})
 	return c
 }
 
-// follow changes the directory of all nodes.
+// applyTopology changes the topology on all members.
 func (c *pubsubCluster) applyTopology(change func(d *topology.Topology)) {
 	c.topo.Epoch++
 	c.topo.Members = slices.Clone(c.topo.Members)
@@ -102,12 +102,12 @@ func (c *pubsubCluster) applyTopologyOn(node int) {
 	c.nodes[node].ApplyTopology(&mine)
 }
 
-// joined waits until the first nodes have all streams to each other.
+// awaitConnected waits until the first members nodes are fully connected to each other.
 func (c *pubsubCluster) awaitConnected(members int) {
 	c.t.Helper()
 	for i, g := range c.nodes[:members] {
 		loops := c.loops
-		c.until(fmt.Sprintf("streams of node %d", i+1), func() bool {
+		c.until(fmt.Sprintf("the peer connections of node %d", i+1), func() bool {
 			up := 0
 			for _, l := range g.Server.PeerNet.Links() {
 				if l.Up {
@@ -124,20 +124,20 @@ func (c *pubsubCluster) until(what string, ok func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(pubsubTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			c.t.Fatalf("waited in vain for %s", what)
+			c.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
 func (c *pubsubCluster) hub(node int) *pubsub.Hub { return c.nodes[node].Server.Hub.(*pubsub.Hub) }
 
-// settled waits until no node sends another one more than it has to.
+// awaitSubscriptionSync waits until no node forwards messages that have no subscribers.
 func (c *pubsubCluster) awaitSubscriptionSync() {
 	c.t.Helper()
 	for i, from := range c.clients {
-		c.until("lists of interests", func() bool {
+		c.until("subscription lists to propagate", func() bool {
 			before, _ := c.hub(i).PeerMessageCounts()
-			if err := from.Publish(c.t.Context(), "nobody listens", "").Err(); err != nil {
+			if err := from.Publish(c.t.Context(), "no subscribers", "").Err(); err != nil {
 				c.t.Fatal(err)
 			}
 			after, _ := c.hub(i).PeerMessageCounts()
@@ -146,7 +146,7 @@ func (c *pubsubCluster) awaitSubscriptionSync() {
 	}
 }
 
-// wire is a client that sees every reply.
+// respClient is a minimal client that exposes every reply.
 type respClient struct {
 	net.Conn
 	t  testing.TB
@@ -176,7 +176,7 @@ func (w *respClient) send(lines ...string) {
 	}
 }
 
-// one reads a reply and returns it with its elements on one line.
+// readReply reads one reply and returns its elements on a single line.
 func (w *respClient) readReply() string {
 	w.t.Helper()
 	line, err := w.in.ReadString('\n')
@@ -260,7 +260,7 @@ func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 			pubs[i].do("PUBSUB SHARDCHANNELS n*", "news")
 			pubs[i].do("PUBSUB SHARDCHANNELS x*", "")
 		}
-		// The end of a subscription is known everywhere, too, once it is confirmed.
+		// Once an unsubscribe is confirmed, it is also known on every node.
 		subs[1].do("UNSUBSCRIBE", "unsubscribe news :2")
 		pubs[0].do("PUBLISH news hi", ":5")
 		subs[1].expect("pmessage ne* news hi")
@@ -273,7 +273,7 @@ func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 		subs[0].Close()
 		subs[2].Close()
 		for _, p := range pubs {
-			c.until("the end of closed clients' subscriptions", func() bool {
+			c.until("the subscriptions of closed clients to be removed", func() bool {
 				p.send("PUBLISH news x", "PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "PUBSUB NUMPAT")
 				return p.readReply()+p.readReply()+p.readReply()+p.readReply() == ":0:0"
 			})
@@ -281,7 +281,7 @@ func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 	})
 }
 
-// A message goes once to each node that has listeners to it, and nowhere else.
+// A message is sent once to each node that has subscribers for it, and to no other node.
 func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
 	c.awaitSubscriptionSync()
@@ -289,20 +289,20 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 	moved := func(want ...uint64) {
 		t.Helper()
 		for i := range 3 {
-			c.until(fmt.Sprintf("%d messages at node %d", want[i], i+1), func() bool {
+			c.until(fmt.Sprintf("%d messages on node %d", want[i], i+1), func() bool {
 				_, taken := c.hub(i).PeerMessageCounts()
 				return taken-prev[i] >= want[i]
 			})
 			_, taken := c.hub(i).PeerMessageCounts()
 			if taken-prev[i] != want[i] {
-				t.Fatalf("node %d was sent %d messages, not %d", i+1, taken-prev[i], want[i])
+				t.Fatalf("node %d received %d messages, want %d", i+1, taken-prev[i], want[i])
 			}
 			prev[i] = taken
 		}
 	}
-	// anew counts from when all messages so far have arrived.
+	// resetCounts waits for in-flight messages to arrive and restarts the counts from there.
 	resetCounts := func() {
-		c.until("messages under way", func() bool {
+		c.until("in-flight messages to arrive", func() bool {
 			var under uint64
 			for i := range prev {
 				sent, taken := c.hub(i).PeerMessageCounts()
@@ -333,8 +333,8 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 	p.do("PUBLISH chx x", ":1")
 	moved(0, 2, 1)
 	b.Close()
-	a.do("PING", "message ch x") // the first of its messages
-	c.until("fewer listeners", func() bool { p.send("PUBLISH chx x"); return p.readReply() == ":0" })
+	a.do("PING", "message ch x") // the first message that was queued for it
+	c.until("the subscriber count to drop", func() bool { p.send("PUBLISH chx x"); return p.readReply() == ":0" })
 	resetCounts()
 	p.do("PUBLISH chx x", ":0")
 	p.do("PUBLISH ch x", ":2")
@@ -365,7 +365,7 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 				for range publishers * messages {
 					m, err := sub.ReceiveMessage(ctx)
 					if err != nil {
-						t.Errorf("listener %d, after %v: %v", i, next, err)
+						t.Errorf("subscriber %d, after %v: %v", i, next, err)
 						return
 					}
 					var p, n int
@@ -385,7 +385,7 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 	})
 }
 
-// choirPublish publishes in bursts; some of them are transactions.
+// publishBursts publishes numbered messages in pipelines, some of which are transactions.
 func publishBursts(ctx context.Context, t *testing.T, g *server.Gateway, p, messages int) {
 	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer client.Close()
@@ -395,7 +395,7 @@ func publishBursts(ctx context.Context, t *testing.T, g *server.Gateway, p, mess
 		pipe := conn.Pipeline()
 		if n%3 == 1 {
 			pipe = conn.TxPipeline()
-			pipe.Incr(ctx, "{a}count") // some of them are on another node
+			pipe.Incr(ctx, "{a}count") // these keys may be on another node
 			pipe.Incr(ctx, "{b}count")
 		}
 		for range min(17, messages-n) {
@@ -408,19 +408,19 @@ func publishBursts(ctx context.Context, t *testing.T, g *server.Gateway, p, mess
 			return
 		}
 		if got := replies[len(replies)-1].(*redis.IntCmd).Val(); got != 6 {
-			t.Errorf("published to %d listeners, not 6", got)
+			t.Errorf("published to %d subscribers, want 6", got)
 		}
 	}
 }
 
-// Whatever is published after a subscription was confirmed comes, wherever it is
-// published; and what is published before does not come before the confirmation.
+// Every message published on any node after a subscription is confirmed must be delivered. A message published earlier
+// must not arrive before the confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		stop := make(chan struct{})
 		var all, others sync.WaitGroup
-		others.Go(func() { // others come and go, so that lists are always under way
+		others.Go(func() { // constant churn keeps subscription updates in flight
 			busy := c.dial(1)
 			for i := 0; ; i++ {
 				select {
@@ -450,7 +450,7 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 						p.do(publish+" "+name+" late", ":1")
 					}
 					want := map[string]int{fmt.Sprintf("%s %s late", message, name): len(pubs)}
-					if early == ":1" { // of another publisher, so it may come later
+					if early == ":1" { // from another publisher, so it may arrive later
 						want[fmt.Sprintf("%s %s early", message, name)]++
 					}
 					for len(want) > 0 {
@@ -505,10 +505,10 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 			}
 		}
 		if len(seen) != keys || own != 1 {
-			t.Errorf("node %d: events of %d keys, %d of k7 itself", at+1, len(seen), own)
+			t.Errorf("node %d: got events for %d keys, and %d keyspace events for k7", at+1, len(seen), own)
 		}
 	}
-	// The events of one shard are in order.
+	// The events of one shard arrive in order.
 	for i := range 30 {
 		if err := c.clients[1].Set(ctx, "k7", i, 0).Err(); err != nil {
 			t.Fatal(err)
@@ -530,7 +530,7 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 	sub := c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
 	for i, client := range c.clients {
-		// Keys on all nodes, so that it goes by messages; and none, so that it does not.
+		// With keys on all nodes the transaction runs as a distributed saga. Without keys it runs inline.
 		for _, keys := range []int{0, 6} {
 			replies, err := client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 				for k := range keys {
@@ -544,7 +544,7 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n := replies[keys].(*redis.IntCmd).Val(); n != 1 {
-				t.Errorf("EXEC: PUBLISH to %d", n)
+				t.Errorf("PUBLISH in EXEC reached %d subscribers, want 1", n)
 			}
 			sub.expect(fmt.Sprint("message ch one", i), fmt.Sprint("message ch two", i))
 			names := []string{}
@@ -558,7 +558,7 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 			sub.expect(fmt.Sprint("message ch lua", i))
 		}
 	}
-	// A subscription in a transaction holds for all nodes soon.
+	// A subscription made in a transaction eventually reaches all nodes.
 	tx := c.dial(1)
 	tx.send("MULTI", "SUBSCRIBE in", "EXEC")
 	tx.expect("+OK", "+QUEUED")
@@ -566,15 +566,15 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 		t.Fatalf("got %q", got)
 	}
 	p := c.dial(2)
-	c.until("a subscription in a transaction", func() bool { p.send("PUBLISH in x"); return p.readReply() == ":1" })
+	c.until("the subscription to reach another node", func() bool { p.send("PUBLISH in x"); return p.readReply() == ":1" })
 	tx.expect("message in x")
 }
 
-// A node that joins knows who listens before it counts, and gets what is published.
+// A joining node learns the existing subscriptions, and messages flow to and from it.
 func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 	c := newPubsubCluster(t, 3, 2, false)
 	sub := c.dial(0)
-	const name = "a-channel-with-a-rather-long-name:" // so that there are several lists
+	const name = "a-channel-with-a-rather-long-name:" // long enough that the subscriptions span several messages
 	for i := range 30 {
 		names := make([]string, 100)
 		for j := range names {
@@ -589,7 +589,7 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 	c.awaitConnected(3)
 	p := c.dial(2)
 	p.send("PUBLISH " + name + "7 hi")
-	p.readReply() // it may not know yet how many there are
+	p.readReply() // the subscriber count may not be known yet
 	sub.expect("message " + name + "7 hi")
 	c.awaitSubscriptionSync()
 	p.do("PUBLISH "+name+"2999 hi", ":1")
@@ -602,7 +602,7 @@ func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
 	late.expect("message late y")
 }
 
-// What a node that is down has told is forgotten, and told again when it is back.
+// The subscriptions of a node that is down are forgotten, and are learned again when it returns.
 func TestSubscriptionsOfReturningPeer(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
 	sub, own, p := c.dial(2), c.dial(0), c.dial(0)
@@ -610,7 +610,7 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 	own.do("SUBSCRIBE ch", "subscribe ch :1")
 	p.do("PUBLISH ch x", ":2")
 	own.expect("message ch x")
-	sub.expect("message ch x") // what is on its way when a link ends may be lost
+	sub.expect("message ch x") // read it now, because in-flight messages may be lost when a connection closes
 	for range 3 {
 		for _, at := range []int{0, 1} { // node 3 does not know that it is down
 			c.setState(at, 2, topology.Down)
@@ -618,7 +618,7 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 		p.do("PUBLISH ch x", ":1")
 		own.expect("message ch x")
 		p.do("PUBSUB NUMSUB ch", "ch :1")
-		// Nobody waits for it.
+		// SUBSCRIBE does not wait for the node that is down.
 		own.do("SUBSCRIBE other", "subscribe other :2")
 		c.dial(1).do("PUBLISH other x", ":1")
 		own.expect("message other x")
@@ -626,7 +626,7 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 		for _, at := range []int{0, 1} {
 			c.setState(at, 2, topology.Up)
 		}
-		c.until("the listener on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.readReply() == "ch :2" })
+		c.until("the subscriber on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.readReply() == "ch :2" })
 		c.awaitConnected(3)
 		p.do("PUBLISH ch again", ":2")
 		own.expect("message ch again")
@@ -634,8 +634,8 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 	}
 }
 
-// Links that break and come back: nothing is out of order, nothing is twice, and in
-// the end all nodes know all listeners.
+// When peer connections break and recover, no message is reordered or duplicated, and all nodes eventually know all
+// subscriptions.
 func TestPubSubOverBrokenConnections(t *testing.T) {
 	c := newPubsubCluster(t, 3, 3, false)
 	ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
@@ -700,14 +700,14 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 	for at := range 3 {
 		p := c.dial(at)
 		for i := range 12 {
-			c.until("what was subscribed to meanwhile", func() bool { p.send(fmt.Sprintf("PUBLISH churn%d x", i)); return p.readReply() == ":1" })
+			c.until("the subscriptions made in the meantime", func() bool { p.send(fmt.Sprintf("PUBLISH churn%d x", i)); return p.readReply() == ":1" })
 		}
 	}
 	c.clients[0].Publish(ctx, "end", "")
 	<-got
 }
 
-// setState changes what one node believes of another.
+// setState changes the state that one node's topology records for another node.
 func (c *pubsubCluster) setState(at, of int, state topology.State) {
 	c.topo.Epoch++
 	c.topo.Members = slices.Clone(c.topo.Members)
@@ -715,8 +715,7 @@ func (c *pubsubCluster) setState(at, of int, state topology.State) {
 	c.applyTopologyOn(at)
 }
 
-// A member that is held to be up and does not answer keeps a client waiting, but not
-// for ever.
+// A member that is marked up but does not respond delays SUBSCRIBE, but not indefinitely.
 func TestSubscribeDoesNotWaitForUnresponsiveNode(t *testing.T) {
 	c := newPubsubCluster(t, 2, 2, false)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -27,59 +27,60 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// DumpConfig is how a node keeps the keys of its cluster in a file as Redis's. The zero value is for a node that has
-// no file.
+// DumpConfig configures the Redis-compatible RDB file in which a node saves the cluster's keys. The zero value disables
+// the file.
 type DumpConfig struct {
 	Dir, Name string
-	// Save has Redis's save points, as "3600 1 300 100". With any, the file is also written when the cluster's last
-	// node ends.
+	// Save holds Redis save points, such as "3600 1 300 100". If any are set, the file is also written when the
+	// cluster's last node shuts down.
 	Save string
-	// Read makes a node that founds a cluster begin with what is in the file.
+	// Load makes the node load the file if it bootstraps a cluster.
 	Load bool
-	// NoLog makes a node with a Cluster.Dir keep its keys only in the file: appendonly no. Else Sync is appendfsync,
-	// "": the usual.
+	// NoLog disables the on-disk log (appendonly no) even if Cluster.Dir is set, so keys are persisted only in the RDB
+	// file. Otherwise Sync is the appendfsync policy, with "" meaning the default.
 	NoLog bool
 	Sync  string
 }
 
-// dumpName is Redis's name for the file.
+// defaultDumpName is Redis's default name for the RDB file.
 const defaultDumpName = "dump.rdb"
 
-// keeper keeps the keys of the cluster in a file. It implements session.Saves.
+// rdbManager loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
+// points, and on shutdown. It implements session.Saver.
 type rdbManager struct {
 	saveMu       sync.Mutex
-	running      *saveJob      // nil: none is under way
-	lastAttempt  time.Time     // when the last one ended
-	lastError    string        // it has failed, "": it has not
-	lastDuration time.Duration // the last one that did not fail
+	running      *saveJob      // nil if no save is in progress
+	lastAttempt  time.Time     // when the last save ended
+	lastError    string        // "" if the last save succeeded
+	lastDuration time.Duration // duration of the last successful save
 	saveCount    int
-	keysWritten  atomic.Int64 // keys, by the one under way
+	keysWritten  atomic.Int64 // keys written so far by the running save
 
-	ticking atomic.Bool // tick is at work
+	ticking atomic.Bool // a background check started by tick is running
 
 	flushMu    sync.Mutex    // held during a save after FLUSHALL
-	flushSaves atomic.Uint64 // the number of such saves that have begun
+	flushSaves atomic.Uint64 // number of saves started after FLUSHALL
 
 	g      *Gateway
-	ctx    context.Context // ends with the node
+	ctx    context.Context // cancelled when the node stops
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // goroutines that stop waits for
 
-	writeMu sync.Mutex // held while the file is written
-	file    *dump.File // nil: there is none
-	// read is for the shards of a cluster that this node founds.
+	writeMu sync.Mutex // held while the file is being written
+	file    *dump.File // nil if no file is configured
+	// content holds the loaded file until its keys are handed to the shards of a newly bootstrapped cluster.
 	content                 *dump.Content
-	functions               *script.Functions                    // of it
-	loadedKeys, expiredKeys int                                  // keys of it
-	loadProgress            atomic.Pointer[session.LoadProgress] // nil: it has not begun
-	// run names the period that begins if this node bootstraps the cluster or loads the file, and ancestors is the
-	// lineage of the file that it has loaded.
+	functions               *script.Functions                    // function libraries in the loaded file
+	loadedKeys, expiredKeys int                                  // key counts of the loaded file
+	loadProgress            atomic.Pointer[session.LoadProgress] // nil until loading starts
+	// runID identifies the run that begins if this node bootstraps the cluster or loads the file. ancestors is the
+	// lineage of the loaded file.
 	runID       string
 	ancestors   dump.Lineage
-	loadEnabled bool // the node would load its file if it bootstrapped a cluster
+	loadEnabled bool // the node loads its file if it bootstraps a cluster
 	// unloaded holds the files with data that the cluster has not loaded, as of the last checkFiles.
 	unloaded atomic.Pointer[[]dump.Stored]
-	// settings are the present ones.
+	// settings holds the current save settings.
 	settings atomic.Pointer[config.Persistence]
 }
 
@@ -92,8 +93,8 @@ func newRDBManager(g *Gateway, cfg Config) *rdbManager {
 	return k
 }
 
-// prepare reads the file for the shards with these epochs, if the node has all of them, and tells whether there was one.
-// Without epochs others have them.
+// load reads the RDB file into one keyspace per entry of epochs, and reports whether a file was loaded. epochs is nil
+// if other nodes turn out to hold the shards; anything loaded earlier is then discarded.
 func (rm *rdbManager) load(ctx context.Context, cfg *Config, epochs []uint64) (loaded bool, err error) {
 	switch {
 	case epochs == nil && rm.content != nil:
@@ -104,28 +105,27 @@ func (rm *rdbManager) load(ctx context.Context, cfg *Config, epochs []uint64) (l
 		return rm.content != nil, nil
 	case !cfg.Dump.Load:
 		if rm.file.Exists() {
-			rm.g.shutdown.notify(`%s is not loaded, because the node was started with --save "".`, rm.file.Path())
+			rm.g.shutdown.notify(`%s was not loaded, because the node was started with --save "".`, rm.file.Path())
 		}
 		return false, nil
 	case rm.g.storage.dir == "" && hasLog(cfg.Dump.Dir):
 		return false, errLogIgnored(cfg.Dump.Dir)
 	}
-	for _, setting := range []string{"appenddirname", "appendfilename"} { // of Redis 7, and of those before it
+	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
 		log := rm.g.Server.Config.Value(setting)
 		if _, err := os.Stat(filepath.Join(cfg.Dump.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
-			return false, fmt.Errorf("%s has an %s of Redis, which may be newer than its %s. It stays as it is. Start in another folder, "+
-				"or with another --dir; then `troupe import %s` reads it", cfg.Dump.Dir, log, cfg.Dump.Name, suggest.Quote(filepath.Join(cfg.Dump.Dir, log)))
+			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. Nothing was changed. Start in another directory or with another --dir, then load it with `troupe import %s`", cfg.Dump.Dir, log, cfg.Dump.Name, suggest.Quote(filepath.Join(cfg.Dump.Dir, log)))
 		}
 	}
 	began := time.Now()
 	rm.content, err = rm.file.ReadFile(ctx, len(epochs), rm.g.Server.Engine.Load(), func(read, of int64) {
 		rm.loadProgress.Store(&session.LoadProgress{Began: began, Read: read, Total: of})
-		cfg.Progress(fmt.Sprintf("reading %s, %d %%", cfg.Dump.Name, 100*read/max(of, 1)))
+		cfg.Progress(fmt.Sprintf("loading %s, %d%%", cfg.Dump.Name, 100*read/max(of, 1)))
 	})
 	if err == nil {
 		rm.ancestors = rm.content.Lineage
 		if modules := rm.content.SkippedModules; len(modules) > 0 {
-			cmp.Or(rm.g.log, slog.Default()).Warn("module data outside of keys is not loaded", "modules", modules)
+			cmp.Or(rm.g.log, slog.Default()).Warn("skipped auxiliary module data in the snapshot file", "modules", modules)
 		}
 		err = rm.readFunctions(cfg.Cluster != nil)
 	}
@@ -133,19 +133,20 @@ func (rm *rdbManager) load(ctx context.Context, cfg *Config, epochs []uint64) (l
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case err != nil && ctx.Err() == nil:
-		return false, errCannotLoad(fmt.Sprintf("%s cannot be read whole (%s)", rm.file.Path(), strings.TrimPrefix(err.Error(), "rdb: ")))
+		return false, errCannotLoad(fmt.Sprintf("cannot load %s (%s)", rm.file.Path(), strings.TrimPrefix(err.Error(), "rdb: ")))
 	case err != nil || rm.g.storage.store == nil:
 		return err == nil, err
 	}
 	return true, rm.g.storage.importShards(rm.takeKeyspaces(), epochs)
 }
 
-// refuse says why the node does not start with a file, and what else there is to do.
+// errCannotLoad returns the startup error for an unusable RDB file, including the operator's options.
 func errCannotLoad(reason string) error {
-	return fmt.Errorf("%s. It stays as it is. Start in another folder, or with --save \"\": then no such file is read or written", reason)
+	return fmt.Errorf(`%s. The file was not changed. Start in another directory, or with --save "" to disable loading and saving it`, reason)
 }
 
-// take returns what the shards begin with, nil: nothing.
+// takeKeyspaces returns the loaded keyspaces, one per shard, and passes their ownership to the caller. It returns nil
+// if nothing was loaded.
 func (rm *rdbManager) takeKeyspaces() []*keyspace.Keyspace {
 	if rm.content == nil {
 		return nil
@@ -156,8 +157,8 @@ func (rm *rdbManager) takeKeyspaces() []*keyspace.Keyspace {
 	return data
 }
 
-// start runs before the node serves clients. If the node has loaded its file, it tells the cluster that a new run has
-// begun and that nothing has changed since.
+// start runs before the node serves clients. If the node loaded its file, start tells the cluster that a new run has
+// begun and that there are no unsaved changes.
 func (rm *rdbManager) start(ctx context.Context) {
 	if rm.file == nil {
 		return
@@ -176,26 +177,28 @@ func (rm *rdbManager) start(ctx context.Context) {
 	rm.publish(ctx, append(rm.lineageSetting(losses), config.LastSave, last.String())...)
 }
 
-// stop ends what is under way. No other node can ask any more.
+// stop cancels background work and waits for it to finish. Call it only once no more peer requests can arrive.
 func (rm *rdbManager) stop() {
 	rm.cancel()
 	rm.wg.Wait()
-	rm.writeMu.Lock() // a file that nobody waits for any more is removed
+	rm.writeMu.Lock() // wait for a cancelled write to remove its temporary file
 	defer rm.writeMu.Unlock()
 }
 
-// sealFor is how long a node that ends waits for sagas and scripts that are under way.
+// sealTimeout is how long a node that is shutting down waits for running transactions and scripts.
 const sealTimeout = 10 * time.Second
 
-// wants tells whether the settings want the last node to save the keys.
+// hasSavePoints reports whether a file and save points are configured. If so, the cluster's last node saves on
+// shutdown.
 func (rm *rdbManager) hasSavePoints() bool {
 	return rm.file != nil && len(rm.settings.Load().Points) > 0
 }
 
-var errNoDirectory = errors.New("this node has no folder for them")
+var errNoDirectory = errors.New("no directory is configured for the snapshot file")
 
-// last writes the keys of the cluster's last node, when that is to end. No client can change any from then on. If it
-// fails, the node goes on. If shards were lost with other nodes, the file with all of them stays, too.
+// saveOnShutdown saves the keys when the cluster's last node shuts down. It seals the shards first, so clients cannot
+// make changes that the file would miss, and unseals them if the save fails. If some shards were lost with other nodes,
+// the previous complete file is preserved as well.
 func (rm *rdbManager) saveOnShutdown(ctx context.Context) (err error) {
 	awaitShardsOpen(ctx, rm.g)
 	var shards []*shard.Handle
@@ -212,10 +215,10 @@ func (rm *rdbManager) saveOnShutdown(ctx context.Context) (err error) {
 	if err := shard.Seal(ctx, sealTimeout, shards); err != nil {
 		return err
 	}
-	rm.stopSaving() // It has an older snapshot, and no later save can take one from sealed shards.
+	rm.stopSaving() // Its snapshot is older, and no later save can snapshot the sealed shards.
 	complete := len(shards) == len(rm.g.Node.Env.Shards)
 	if !complete && shardsEmpty(shards) {
-		return nil // another node has ended at the same time, and has saved all keys
+		return nil // another node shut down at the same time and saved all keys
 	}
 	snap := rm.g.snapshots.Sealed(shards)
 	keys, err := rm.write(ctx, snap, rm.sequence(snap), complete, rm.progressReporter())
@@ -225,8 +228,8 @@ func (rm *rdbManager) saveOnShutdown(ctx context.Context) (err error) {
 	return err
 }
 
-// awaitOpen waits until the shards are open that the catalog has given to this node, as the last of them may have come just
-// now. It gives up after sealFor: one whose data is missing never opens.
+// awaitShardsOpen waits until all shards that the catalog assigns to this node are open, because some may have only
+// just arrived. It gives up after sealTimeout, because a shard whose data is missing never opens.
 func awaitShardsOpen(ctx context.Context, g *Gateway) {
 	if g.member == nil {
 		return
@@ -239,7 +242,7 @@ func awaitShardsOpen(ctx context.Context, g *Gateway) {
 	}
 }
 
-// empty tells whether the shards have no keys.
+// shardsEmpty reports whether the shards contain no keys.
 func shardsEmpty(shards []*shard.Handle) bool {
 	keys := 0
 	for _, h := range shards {
@@ -252,13 +255,13 @@ func shardsEmpty(shards []*shard.Handle) bool {
 	return keys == 0
 }
 
-// progress returns what tells a person once a second how many keys are written.
+// progressReporter returns a callback that reports the progress of a save to the operator at most once per second.
 func (rm *rdbManager) progressReporter() func(keys int) {
 	lastReport, total := time.Now(), rm.g.keyCount()
 	return func(keys int) {
 		if time.Since(lastReport) >= time.Second {
 			lastReport = time.Now()
-			rm.g.shutdown.notify("Saving %s: %d %% done.", formatCount(total, "key"), 100*int64(keys)/max(total, 1))
+			rm.g.shutdown.notify("Saving %s: %d%% done.", formatCount(total, "key"), 100*int64(keys)/max(total, 1))
 		}
 	}
 }

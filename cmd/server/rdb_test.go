@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 )
 
-// told is what a node has told a person.
+// messageLog records the messages that a node prints for the operator.
 type messageLog struct {
 	mu    sync.Mutex
 	lines []string
@@ -33,7 +33,7 @@ func (w *messageLog) text() string {
 	return strings.Join(w.lines, "\n")
 }
 
-// keeping is the configuration of a node that keeps its keys in a folder.
+// rdbConfig returns the configuration of a node that saves its keys to dump.rdb in dir.
 func rdbConfig(dir string, output *messageLog) server.Config {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), output.add
@@ -56,14 +56,15 @@ func startNode(t *testing.T, cfg server.Config) (*server.Gateway, *redis.Client)
 	return g, clientOf(t, g)
 }
 
-// end ends a node as Ctrl-C does.
+// stopGracefully shuts a node down as Ctrl-C would.
 func stopGracefully(g *server.Gateway) {
 	g.Shutdown(false)
 	<-g.Done()
 	g.Stop()
 }
 
-// TestKeysSurvive: what a node had that was alone the next one has in the same folder, with another number of shards too.
+// TestKeysSurviveRestart verifies that a standalone node's keys are loaded by the next node in the same directory, even
+// with a different number of shards.
 func TestKeysSurviveRestart(t *testing.T) {
 	dir, output := t.TempDir(), &messageLog{}
 	cfg := rdbConfig(dir, output)
@@ -83,16 +84,17 @@ func TestKeysSurviveRestart(t *testing.T) {
 		}
 	}
 	if n := c.DBSize(t.Context()).Val(); n != keys+1 || c.HGet(t.Context(), "h", "f").Val() != "v" {
-		t.Errorf("%d keys", n)
+		t.Errorf("got %d keys, or the hash is wrong", n)
 	}
 	for _, want := range []string{"Saved 501 keys to dump.rdb.", "Loaded 501 keys from dump.rdb."} {
 		if !strings.Contains(output.text(), want) {
-			t.Errorf("nobody was told %q but\n%s", want, output.text())
+			t.Errorf("output does not contain %q:\n%s", want, output.text())
 		}
 	}
 }
 
-// TestForeignFile: a file that the node has not read stays as it is. The keys go to another one.
+// TestForeignFileIsPreserved verifies that a node does not overwrite a file that it has not loaded, and saves to
+// another name instead.
 func TestForeignFileIsPreserved(t *testing.T) {
 	for name, appears := range map[string]func(path string){
 		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
@@ -113,10 +115,10 @@ func TestForeignFileIsPreserved(t *testing.T) {
 			appears(path)
 			stopGracefully(g)
 			if text, err := os.ReadFile(path); string(text) != "mine" {
-				t.Errorf("the file is %q, %v", text, err)
+				t.Errorf("the file now contains %q (error %v)", text, err)
 			}
 			if !strings.Contains(output.text(), "Saved 1 key to dump-1.rdb.") {
-				t.Errorf("told: %s", output.text())
+				t.Errorf("unexpected output: %s", output.text())
 			}
 			if err := os.Rename(filepath.Join(dir, "dump-1.rdb"), path); err != nil {
 				t.Fatal(err)
@@ -130,7 +132,8 @@ func TestForeignFileIsPreserved(t *testing.T) {
 	}
 }
 
-// TestUnreadable: a node does not start beside data that it cannot read, names the ways on, and changes nothing.
+// TestUnreadableDataPreventsStart verifies that a node refuses to start next to data that it cannot read, explains the
+// options, and changes nothing.
 func TestUnreadableDataPreventsStart(t *testing.T) {
 	for name, put := range map[string]func(dir string) error{
 		"foreign": func(dir string) error {
@@ -146,9 +149,9 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 			g, err := server.Start(rdbConfig(dir, &messageLog{}))
 			if err == nil {
 				g.Stop()
-				t.Fatal("it starts")
+				t.Fatal("the node started")
 			}
-			if !strings.Contains(err.Error(), "Start in another folder") || !strings.Contains(err.Error(), dir) {
+			if !strings.Contains(err.Error(), "Start in another directory") || !strings.Contains(err.Error(), dir) {
 				t.Error(err)
 			}
 			cfg := rdbConfig(dir, &messageLog{})
@@ -158,13 +161,14 @@ func TestUnreadableDataPreventsStart(t *testing.T) {
 			}
 			stopGracefully(g)
 			if files, _ := os.ReadDir(dir); len(files) != 1 {
-				t.Errorf("%d files", len(files))
+				t.Errorf("got %d files, want 1", len(files))
 			}
 		})
 	}
 }
 
-// TestCannotSave: a node that cannot save its keys goes on with all of them, and ends if it is told to once more.
+// TestFailedSaveCancelsShutdown verifies that a node that cannot save keeps running with all its keys, and that a later
+// shutdown can succeed.
 func TestFailedSaveCancelsShutdown(t *testing.T) {
 	dir, output := filepath.Join(t.TempDir(), "gone"), &messageLog{}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -181,24 +185,25 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	if got := c.Incr(t.Context(), "a").Val(); got != 2 {
 		t.Errorf("a is %d", got)
 	}
-	if !strings.Contains(output.text(), "goes on") {
-		t.Errorf("told: %s", output.text())
+	if !strings.Contains(output.text(), "Shutdown cancelled") {
+		t.Errorf("unexpected output: %s", output.text())
 	}
 	if g.ShutdownElapsed() == 0 {
-		t.Error("another Ctrl-C would not end it")
+		t.Error("a second Ctrl-C would not force the shutdown")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	stopGracefully(g)
 	if !strings.Contains(output.text(), "Saved 1 key to dump.rdb.") {
-		t.Errorf("told: %s", output.text())
+		t.Errorf("unexpected output: %s", output.text())
 	}
 }
 
-// TestLastNodeKeeps: nodes of a cluster that all end at once leave one file with all keys, and the next cluster has them.
+// TestLastNodeSaves verifies that nodes that all shut down at once leave one file with all keys, which the next cluster
+// loads.
 func TestLastNodeSaves(t *testing.T) {
-	t.Parallel() // it waits more than it works
+	t.Parallel() // mostly waiting
 	dir, output := t.TempDir(), &messageLog{}
 	begin := func() (nodes []*server.Gateway, clients []*redis.Client) {
 		configs := bootstrapConfigs(t, 3)
@@ -214,7 +219,7 @@ func TestLastNodeSaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "shards everywhere", func() bool {
+	eventually(t, "the shards to be balanced", func() bool {
 		st := status(t, clients[0])
 		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
 	})
@@ -224,23 +229,23 @@ func TestLastNodeSaves(t *testing.T) {
 	}
 	ended.Wait()
 	if !strings.Contains(output.text(), "Saved 300 keys to dump.rdb.") {
-		t.Fatalf("told: %s", output.text())
+		t.Fatalf("unexpected output: %s", output.text())
 	}
 	nodes, clients = begin()
 	for _, c := range clients {
 		if n := c.DBSize(t.Context()).Val(); n != keys {
-			t.Errorf("%d keys", n)
+			t.Errorf("got %d keys after the restart", n)
 		}
 	}
-	for _, g := range nodes { // one after the other
+	for _, g := range nodes { // this time one at a time
 		stopGracefully(g)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("%d files: %s", len(files), output.text())
+		t.Errorf("got %d files, want 1: %s", len(files), output.text())
 	}
 }
 
-// saved returns the keys of a file, as a node that begins with it has them.
+// savedKeys starts a node from the file in dir and returns its string keys and values.
 func savedKeys(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
@@ -252,8 +257,8 @@ func savedKeys(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// TestSaveOfCluster: the node that is asked writes one file with the keys of all nodes, while clients write. Each shard is
-// there as it was at one moment.
+// TestClusterSave verifies that the node that receives SAVE writes one file with the keys of all nodes while clients
+// are writing, and that each shard is saved at a single point in time.
 func TestClusterSave(t *testing.T) {
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
@@ -261,7 +266,7 @@ func TestClusterSave(t *testing.T) {
 	for _, g := range nodes {
 		defer g.Stop()
 	}
-	eventually(t, "shards everywhere", func() bool {
+	eventually(t, "the shards to be balanced", func() bool {
 		st := status(t, clients[0])
 		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
 	})
@@ -273,7 +278,7 @@ func TestClusterSave(t *testing.T) {
 	if _, err := pipe.Exec(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// Two keys of one shard always have the same value.
+	// Each pair of keys is in one shard and always has equal values.
 	var writers sync.WaitGroup
 	over := make(chan struct{})
 	for i := range 8 {
@@ -294,7 +299,7 @@ func TestClusterSave(t *testing.T) {
 	background := func(want string, do func(c redis.Cmdable) *redis.StatusCmd) {
 		t.Helper()
 		var got *redis.StatusCmd
-		eventually(t, "the end of a save", func() bool {
+		eventually(t, "the running save to finish", func() bool {
 			got = do(clients[1])
 			return got.Err() == nil || got.Err().Error() != "ERR Background save already in progress"
 		})
@@ -314,7 +319,7 @@ func TestClusterSave(t *testing.T) {
 	close(over)
 	writers.Wait()
 	if at := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(at, 0)) > time.Minute {
-		t.Errorf("LASTSAVE at another node: %d", at)
+		t.Errorf("LASTSAVE on another node is outdated: %d", at)
 	}
 	all := savedKeys(t, dir)
 	for i := range keys {
@@ -324,12 +329,12 @@ func TestClusterSave(t *testing.T) {
 	}
 	for i := range 8 {
 		if a, b := all[fmt.Sprintf("{%d}a", i)], all[fmt.Sprintf("{%d}b", i)]; a != b {
-			t.Errorf("half a command was saved: %q and %q", a, b)
+			t.Errorf("only half of an MSET was saved: %q and %q", a, b)
 		}
 	}
 }
 
-// TestSavePoints: keys are saved once so much has changed. While that fails writes are refused.
+// TestSavePoints verifies that a save point triggers a save, and that writes are refused while saves are failing.
 func TestSavePoints(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "keys")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -349,13 +354,13 @@ func TestSavePoints(t *testing.T) {
 	}
 	eventually(t, "a save", func() bool { return info("rdb_saves") == "1" })
 	if n := info("rdb_changes_since_last_save"); n != "0" {
-		t.Errorf("%s changes since then", n)
+		t.Errorf("got %s changes since the last save, want 0", n)
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
 	var err error
-	eventually(t, "a save that fails", func() bool {
+	eventually(t, "a save to fail", func() bool {
 		err = c.Incr(t.Context(), "n").Err()
 		return err != nil
 	})
@@ -365,10 +370,10 @@ func TestSavePoints(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "writes again", func() bool { return c.Incr(t.Context(), "n").Err() == nil })
+	eventually(t, "writes to be accepted again", func() bool { return c.Incr(t.Context(), "n").Err() == nil })
 }
 
-// TestShutdownSave: a node that is told to save first writes the keys of all nodes, and hands its own over.
+// TestShutdownSave verifies that SHUTDOWN SAVE writes the keys of all nodes and then hands off the node's shards.
 func TestShutdownSave(t *testing.T) {
 	configs, dir := bootstrapConfigs(t, 2), t.TempDir()
 	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
@@ -381,17 +386,17 @@ func TestShutdownSave(t *testing.T) {
 	<-nodes[0].Done()
 	nodes[0].Stop()
 	if n := clients[1].DBSize(t.Context()).Val(); n != 50 {
-		t.Errorf("%d keys are left", n)
+		t.Errorf("%d keys remain, want 50", n)
 	}
 	if n := len(savedKeys(t, dir)); n != 50 {
-		t.Errorf("%d keys were saved", n)
+		t.Errorf("%d keys were saved, want 50", n)
 	}
 }
 
-// TestLostShardsAreNotForgotten: a cluster that has lost shards with a node does not replace the file that has them, and
-// goes on with the others.
+// TestFileWithLostShardsIsPreserved verifies that a cluster that has lost shards does not overwrite the file that holds
+// them, and saves the remaining keys to another file.
 func TestFileWithLostShardsIsPreserved(t *testing.T) {
-	t.Parallel() // it waits more than it works
+	t.Parallel() // mostly waiting
 	configs, dir, output := bootstrapConfigs(t, 2), t.TempDir(), &messageLog{}
 	for i := range configs {
 		configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add
@@ -403,20 +408,20 @@ func TestFileWithLostShardsIsPreserved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "shards everywhere", func() bool { return status(t, clients[0]).Nodes[1].Shards == 6 })
+	eventually(t, "the shards to be balanced", func() bool { return status(t, clients[0]).Nodes[1].Shards == 6 })
 	if err := clients[0].Save(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
 	clients[0].Set(t.Context(), "later", 1, 0)
-	nodes[1].Stop() // as if it had crashed
+	nodes[1].Stop() // simulates a crash
 	if err := clients[0].Save(t.Context()).Err(); err == nil {
-		t.Error("a half of the keys were saved as all")
+		t.Error("SAVE succeeded although half of the shards are unavailable")
 	}
 	stopGracefully(nodes[0])
 	if n := len(savedKeys(t, dir)); n != 100 {
-		t.Errorf("%d keys", n)
+		t.Errorf("the original file has %d keys, want 100", n)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "dump-1.rdb")); err != nil {
-		t.Errorf("what was left was not saved: %v\n%s", err, output.text())
+		t.Errorf("the remaining keys were not saved: %v\n%s", err, output.text())
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// values makes commands that give a key a random value of each type.
+// randomValues returns commands that create a random value of each type.
 func randomValues(r *rand.Rand) (all [][]any) {
 	text := func() string {
 		switch r.IntN(5) {
@@ -55,7 +55,7 @@ func randomValues(r *rand.Rand) (all [][]any) {
 	return all
 }
 
-// beside starts three nodes, one of which is used, and a redis-server.
+// startWithRedis starts a three-node cluster and a redis-server, and returns a client for each.
 func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 	t.Helper()
 	real := target.StartRedis(t, "--enable-debug-command", "yes")
@@ -65,7 +65,8 @@ func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 	return clients[0], redisClient
 }
 
-// TestPayloadsAreExchanged: a redis-server takes our payloads, and we take its, for the same values in the same encodings.
+// TestDumpPayloadsAreCompatible verifies that Troupe and redis-server can restore each other's DUMP payloads, with the
+// same values and encodings.
 func TestDumpPayloadsAreCompatible(t *testing.T) {
 	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
@@ -99,13 +100,13 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 			}
 			want := theirs.ObjectEncoding(ctx, key).Val()
 			if a, b := theirs.ObjectEncoding(ctx, "ours").Val(), ours.ObjectEncoding(ctx, "theirs").Val(); a != want || b != want {
-				t.Errorf("seed %d, %s is a %s, of our payload a %s, of theirs a %s", seed, key, want, a, b)
+				t.Errorf("seed %d, %s: want encoding %s, got %s from Troupe's payload and %s from Redis's", seed, key, want, a, b)
 			}
 		}
 	}
 }
 
-// TestMigrate: keys move to a redis-server and back, with their time to live.
+// TestMigrate moves keys to a redis-server and back, and verifies their values and TTLs.
 func TestMigrate(t *testing.T) {
 	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
@@ -151,7 +152,7 @@ func TestMigrate(t *testing.T) {
 	}
 	count(theirs, 0)
 	if ttl := ours.PTTL(ctx, "string").Val(); ttl < 59*time.Minute || ttl > time.Hour {
-		t.Errorf("%v are left of an hour", ttl)
+		t.Errorf("TTL is %v, want about an hour", ttl)
 	}
 	if err := move(ours, theirs); err != nil {
 		t.Fatal(err)
@@ -161,7 +162,7 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// TestMigrateKeepsOthersServed: while the target is silent, its key waits and the node serves all others.
+// TestMigrateBlocksOnlyItsKeys verifies that while the target is unresponsive, only commands on the migrating key wait.
 func TestMigrateBlocksOnlyItsKeys(t *testing.T) {
 	_, clients := startStaticCluster(t, 1, 1, false)
 	ours, ctx := clients[0], t.Context()
@@ -185,7 +186,7 @@ func TestMigrateBlocksOnlyItsKeys(t *testing.T) {
 	go func() { read <- ours.Get(ctx, "a").Val() }()
 	select {
 	case got := <-read:
-		t.Errorf("a was %q while it moved", got)
+		t.Errorf("GET returned %q while the key was migrating", got)
 	case <-time.After(20 * time.Millisecond):
 	}
 	conn.Close()

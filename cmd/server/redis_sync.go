@@ -10,13 +10,13 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
-// links are a node's part in replication with Redis servers.
+// redisSync holds the node's replication with downstream and upstream Redis servers.
 type redisSync struct {
 	downstream *downstream.Exporter
 	upstream   *upstream.Importer
 }
 
-// openLinks makes them, before the streams to other nodes open.
+// newRedisSync creates the node's redisSync. It must be called before peer connections are opened.
 func (g *Gateway) newRedisSync() redisSync {
 	log := cmp.Or(g.log, slog.Default())
 	return redisSync{downstream.New(g.Server, log, g.snapshots), upstream.New(upstream.Node{

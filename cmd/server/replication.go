@@ -20,14 +20,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// takeOver is coordinator.Options.TakeOver.
+// promoteOnFailover returns the shards and transactions recovered from this node's replica of a failed primary, or nil
+// if there is no usable replica. It implements coordinator.Options.Promote.
 func (g *Gateway) promoteOnFailover(primary topology.IncarnationID) *coordinator.RecoveredState {
 	found, err := g.storage.replication.Promote(primary)
 	if err != nil {
-		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
+		g.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
 	}
 	if found == nil {
-		if err == nil { // an earlier process of this node has taken it over, and its own log has the promises
+		if err == nil { // a previous incarnation of this node was promoted, and its log holds the prepare records
 			g.sagas.AdoptWithoutVotes(primary)
 		}
 		return nil
@@ -41,7 +42,7 @@ func (g *Gateway) promoteOnFailover(primary topology.IncarnationID) *coordinator
 	}
 	recovered, err := coordinator.NewRecoveredState(primary, found)
 	if err != nil {
-		g.log.Error("this node is to take over shards, and does not know what was promised for them: they stay closed", "error", err)
+		g.log.Error("failover failed: cannot recover prepared transactions; shards remain closed", "error", err)
 		found.Close()
 		return nil
 	}
@@ -51,16 +52,17 @@ func (g *Gateway) promoteOnFailover(primary topology.IncarnationID) *coordinator
 	return recovered
 }
 
-// handedOver is coordinator.Options.HandedOver.
+// promoteOnSwitchover returns the given shards from this node's replica of the primary that handed them over. It
+// implements coordinator.Options.AcceptSwitchover.
 func (g *Gateway) promoteOnSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard {
 	found, err := g.storage.replication.AcceptSwitchover(primary, shards)
 	if err != nil {
-		g.log.Error("another node has handed shards over, and this one's copy of them is of no use: they stay closed", "error", err)
+		g.log.Error("switchover failed: local replica is unusable; shards remain closed", "error", err)
 	}
 	return found
 }
 
-// HandOver implements partner.Catalog.
+// Switchover implements replication.Catalog. On success it waits until this node has applied the resulting topology.
 func (m *member) Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error {
 	return m.Cluster.Switchover(ctx, to, shards, temporary, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
@@ -69,7 +71,7 @@ func (m *member) Switchover(ctx context.Context, to topology.Replica, shards []t
 	})
 }
 
-// Copying implements session.Copying.
+// ReplicationStats implements session.ReplicaSource.
 func (m *member) ReplicationStats() session.ReplicationStats {
 	st := m.g.storage.replication.Stats()
 	for _, f := range m.g.storage.replication.SyncProgress() {
@@ -79,12 +81,12 @@ func (m *member) ReplicationStats() session.ReplicationStats {
 	return st
 }
 
-// Peek implements session.Copying.
+// ViewReplica implements session.ReplicaSource.
 func (m *member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
 	return m.g.storage.replication.Peek(shard, f)
 }
 
-// startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
+// startReplication creates the replication manager, which starts replicating once the topology assigns replicas.
 func (g *Gateway) startReplication(cfg *Config) {
 	disk := g.storage.durability.join(g)
 	g.storage.replication = replication.New(replication.Options{
@@ -97,11 +99,12 @@ func (g *Gateway) startReplication(cfg *Config) {
 			if cfg.DedicatedProcs {
 				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 			}
-			nonBlocking := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always } // else they wait for the disk
+			// With appendfsync always, sessions block on fsync.
+			nonBlocking := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always }
 			o := eventloop.Options{Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: g.driver, NonBlocking: nonBlocking}
 			d, err := eventloop.New(o, replication.Handler{}, func() int { return 0 })
-			if err != nil { // the system has no more files, say
-				g.log.Warn("the links to partners have no event loop, and take more time", "error", err)
+			if err != nil { // for example, the process is out of file descriptors
+				g.log.Warn("cannot start the replication event loop; using the slower portable driver", "error", err)
 				d = eventloop.NewPortable(eventloop.Options{}, replication.Handler{}, func() int { return 0 })
 			}
 			return d

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// copies makes a cluster keep so many copies, and waits until they are there.
+// setReplicationFactor sets the cluster's replication factor and waits until all replicas are in sync.
 func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 	t.Helper()
 	catalog := nodes[0].Server.Cluster.(interface {
@@ -26,7 +26,7 @@ func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 	if err := catalog.SetSettings(t.Context(), "replication-factor", fmt.Sprint(n)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "each node has its copies", func() bool {
+	eventually(t, "all replicas to be in sync", func() bool {
 		d := nodes[0].Node.Env.Topology.Load()
 		for i := range d.Members {
 			if d.Members[i].InSync[n-2].Member == 0 {
@@ -37,12 +37,12 @@ func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 	})
 }
 
-// atRest waits until a node has its share of the shards, and has got no new directory for a second.
+// awaitStableTopology waits until a node has its share of the shards and its topology has not changed for a second.
 func awaitStableTopology(t testing.TB, g *server.Gateway) {
 	t.Helper()
 	var last *topology.Topology
 	var since time.Time
-	eventually(t, "the shards are spread", func() bool {
+	eventually(t, "the shards to be balanced", func() bool {
 		d, own := g.Node.Env.Topology.Load(), 0
 		if d != last {
 			last, since = d, time.Now()
@@ -56,7 +56,7 @@ func awaitStableTopology(t testing.TB, g *server.Gateway) {
 	})
 }
 
-// change changes all kinds of keys, on all nodes, some of them in transactions.
+// mutateKeys changes keys of all types on all nodes, some of them in multi-key transactions.
 func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 	r, ctx := rand.New(rand.NewPCG(seed, 5)), t.Context()
 	for i := range times {
@@ -67,11 +67,11 @@ func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 			{"MSET", fmt.Sprint("a", k), v, fmt.Sprint("b", k), v, fmt.Sprint("c", k), v}, {"LMOVE", fmt.Sprint("l", k%7), fmt.Sprint("l", v%7), "LEFT", "RIGHT"},
 			{"XADD", fmt.Sprint("x", k%7), "*", "f", v}, {"RENAME", fmt.Sprint("a", k), fmt.Sprint("b", v%300)},
 		}
-		_ = c.Do(ctx, lines[r.IntN(len(lines))]...).Err() // some keys are missing
+		_ = c.Do(ctx, lines[r.IntN(len(lines))]...).Err() // errors for missing keys are expected
 	}
 }
 
-// TestCopiesCountAsMemory: what a node has of others counts towards its maxmemory.
+// TestReplicasCountTowardMaxMemory verifies that a node's replicas of other nodes count toward its maxmemory.
 func TestReplicasCountTowardMaxMemory(t *testing.T) {
 	nodes, clients := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
@@ -85,22 +85,23 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 		for _, g := range nodes {
 			m := g.Node.Env.Memory
 			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
-				t.Error("the copies do not count")
+				t.Error("replica memory is not included in used memory")
 			}
 		}
 		return n
 	}
-	eventually(t, "each key counts as a copy", func() bool { return all() >= keys*size })
+	eventually(t, "all keys to be counted as replica memory", func() bool { return all() >= keys*size })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "none does", func() bool { return all() < keys*size/10 })
+	eventually(t, "replica memory to be released", func() bool { return all() < keys*size/10 })
 }
 
-// TestCopiesNeedRoom: a copy is made only where it fits, and given up once it has outgrown that. Its owner goes on.
+// TestReplicasNeedMemoryHeadroom verifies that a replica is only created where it fits, and is dropped when it outgrows
+// the available memory. Its primary keeps serving.
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
 	c, d := clients[0], nodes[0].Node.Env.Topology.Load()
-	eventually(t, "the shards are spread", func() bool {
+	eventually(t, "the shards to be balanced", func() bool {
 		var owned [4]int
 		d = nodes[0].Node.Env.Topology.Load()
 		for _, a := range d.Assignments {
@@ -122,39 +123,40 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
-	eventually(t, "there are no copies", func() bool { return !replicated(d.Self) && !replicated(next) })
+	eventually(t, "the replicas to be removed", func() bool { return !replicated(d.Self) && !replicated(next) })
 	for i := range 100 {
 		write(d.Self, i)
 		write(next, i)
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
-	eventually(t, "the partner's own copy is made", func() bool { return replicated(next) })
+	eventually(t, "the replica's node to be replicated itself", func() bool { return replicated(next) })
 	if replicated(d.Self) || replicaMemory.Replicas.Load() > mb {
-		t.Fatalf("a copy of %d bytes is made where there is no room", replicaMemory.Replicas.Load())
+		t.Fatalf("a replica of %d bytes was created without enough memory", replicaMemory.Replicas.Load())
 	}
 	keys := 100
 	for ; keys > 10; keys-- {
 		expect(t, c, "1", "DEL", key(d.Self, keys-1))
 	}
-	eventually(t, "it is made where there is room", func() bool { return replicated(d.Self) })
-	eventually(t, "it is given up", func() bool {
+	eventually(t, "the replica to be created once it fits", func() bool { return replicated(d.Self) })
+	eventually(t, "the replica to be dropped", func() bool {
 		if keys < 140 {
 			write(d.Self, keys)
 			keys++
 		}
 		return !replicated(d.Self)
 	})
-	eventually(t, "it is freed", func() bool { return replicaMemory.Replicas.Load() < mb })
+	eventually(t, "the replica to be freed", func() bool { return replicaMemory.Replicas.Load() < mb })
 	write(d.Self, 0)
 	write(next, 0)
 }
 
-// TestDeposedHearsFirst: a node that has stood still learns of its takeover before its heir does. That it closes its shards must not reach the heir's copy.
+// TestSupersededPrimaryKeepsReplicaIntact covers a paused primary that learns of its failover before the promotion
+// candidate does. The records for closing its shards must not reach the candidate's replica.
 func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	nodes, _ := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
 	primary, successor := nodes[0], nodes[1]
-	awaitStableTopology(t, primary) // as calls of Follow must not overlap
+	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
 	before := primary.Node.Env.Topology.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
@@ -167,18 +169,18 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 		h.Call(func(*engine.Engine) {})
 	}
 	primary.Log().Flush()
-	time.Sleep(100 * time.Millisecond) // for what must not come
+	time.Sleep(100 * time.Millisecond) // give the records time to arrive, if they were sent
 	has, err := successor.PromoteReplica(before.LocalMember().IncarnationID)
 	if err != nil || has == nil {
-		t.Fatal("there is no copy: ", err)
+		t.Fatal("no replica to promote: ", err)
 	}
 	defer has.Close()
 	if len(has.Shards) == 0 {
-		t.Error("the copy has no shards")
+		t.Error("the replica has no shards")
 	}
 }
 
-// TestCopies: after any load each node's partner has its shards exactly.
+// TestReplicasMatchPrimaries verifies that each node's replica is identical to its shards after a random workload.
 func TestReplicasMatchPrimaries(t *testing.T) {
 	nodes, clients := startCluster(t, 2)
 	mutateKeys(t, clients[0], 1, 500)
@@ -188,16 +190,16 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 		all.Go(func() { mutateKeys(t, clients[i%2], uint64(i+2), 1500) })
 	}
 	all.Wait()
-	time.Sleep(200 * time.Millisecond) // keys go on to expire
+	time.Sleep(200 * time.Millisecond) // let the remaining keys expire
 	d := nodes[0].Node.Env.Topology.Load()
 	for i, g := range nodes {
-		eventually(t, "the log is safe", func() bool {
+		eventually(t, "the log to be committed", func() bool {
 			g.Log().Flush()
 			return g.Log().Committed() == g.Log().Last()
 		})
 		has, err := nodes[1-i].PromoteReplica(d.Members[i].IncarnationID)
 		if err != nil || has == nil {
-			t.Fatal("there is no copy: ", err)
+			t.Fatal("no replica to promote: ", err)
 		}
 		for n, h := range g.Node.Env.Shards {
 			if d.Assignments[n].Primary != d.Members[i].Number {

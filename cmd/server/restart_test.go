@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Write lets told collect a log.
+// Write lets a messageLog collect log output.
 func (w *messageLog) Write(line []byte) (int, error) {
 	w.add(string(line))
 	return len(line), nil
@@ -91,10 +91,10 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the end of the warning", func() bool { return unloadedSnapshot(t, clients[0]) == "" })
+	eventually(t, "the warning to clear", func() bool { return unloadedSnapshot(t, clients[0]) == "" })
 	crash()
 
-	// In the other order nothing is wrong, and the outdated file is replaced.
+	// In the opposite start order there is no warning, and the outdated file is replaced.
 	if err := os.Remove(filepath.Join(newer, "dump-1.rdb")); err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,8 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	mustDo(t, clients[0], "SET", "k", "v")
 	mustDo(t, clients[0], "SAVE")
 	nodes[0].Stop()
-	nodes, clients = maxIdleChunks(t, configs) // It does not load the file, so the same cluster continues without its keys.
+	// It does not load the file, so the same cluster continues without its keys.
+	nodes, clients = maxIdleChunks(t, configs)
 	defer nodes[0].Stop()
 	mustDo(t, clients[0], "SAVE")
 	if savedKeys(t, dir)["k"] != "v" {
@@ -192,7 +193,7 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 		mustDo(t, c, "SAVE")
 		mustDo(t, c, "FLUSHALL")
 		if len(savedKeys(t, dir)) != 1 {
-			t.Error("FLUSHALL has changed the file without save points, unlike Redis")
+			t.Error("FLUSHALL changed the file although there are no save points, unlike Redis")
 		}
 	})
 	t.Run("cluster", func(t *testing.T) {
@@ -233,7 +234,7 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	stopGracefully(nodes[0])
 	if g, err := server.Start(rdbConfig(dir, &messageLog{})); err == nil {
 		g.Stop()
-		t.Fatal("a node ignores the log in its working directory")
+		t.Fatal("the node started despite a log in its working directory")
 	} else if !strings.Contains(err.Error(), "--appendonly yes") {
 		t.Error(err)
 	}
@@ -241,7 +242,7 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if savedKeys(t, dir)["k"] != "v" {
-		t.Error("the shutdown has not saved, although there are save points")
+		t.Error("the shutdown did not save, although there are save points")
 	}
 }
 
@@ -251,7 +252,7 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	configs[0].Cluster.Dir = t.TempDir()
 	nodes, _ := maxIdleChunks(t, configs)
 	log := nodes[0].Node.Env.Log
-	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These stand for transactions that ended long ago.
+	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These records simulate transactions that ended long ago.
 		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}
 	eventually(t, "the record that expires the outcomes", func() bool { return server.HasExpiredOutcomes(nodes[0]) })

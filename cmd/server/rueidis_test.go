@@ -10,9 +10,9 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestRueidis: this client finds out by itself whether it speaks to a Redis Cluster, and
-// panics where a server says half so (MSET over several slots, at a node that answers
-// CLUSTER SLOTS). At the plain port it is a client of one Redis, at the other of a cluster.
+// TestRueidis covers a client that detects Redis Cluster automatically, and panics if the server is inconsistent about
+// it (a cross-slot MSET on a node that answers CLUSTER SLOTS). It must choose standalone mode on the client port, and
+// cluster mode on the cluster-mode port.
 func TestRueidis(t *testing.T) {
 	for _, count := range []int{1, 3} {
 		nodes, _ := startStaticCluster(t, count, 16, false)
@@ -34,10 +34,10 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 	}
 	defer c.Close()
 	if c.Mode() != mode {
-		t.Fatalf("the client takes %s for a server of mode %s", addr, c.Mode())
+		t.Fatalf("the client detected the wrong mode for %s: %s", addr, c.Mode())
 	}
 	ctx := t.Context()
-	if mode == rueidis.ClientModeStandalone { // for a cluster it refuses this itself
+	if mode == rueidis.ClientModeStandalone { // in cluster mode, rueidis itself rejects cross-slot commands
 		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("a", "1").KeyValue("b", "2").Build()).Error(); err != nil {
 			t.Error(err)
 		}
@@ -63,8 +63,8 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 	}
 }
 
-// TestRueidisCaches: by default this client keeps copies of keys that it is asked to read that way, until it is told of a
-// change, whoever makes it at whichever node.
+// TestRueidisCaches verifies rueidis's client-side cache: a cached key is served locally until it is invalidated by a
+// write on any node.
 func TestRueidisCaches(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for i, g := range nodes {
@@ -84,10 +84,10 @@ func TestRueidisCaches(t *testing.T) {
 						t.Fatalf("%q, %v", v, err)
 					}
 					if !get().IsCacheHit() {
-						t.Errorf("%s is asked for again", key)
+						t.Errorf("%s was not served from the cache", key)
 					}
 					expect(t, clients[(i+1)%len(clients)], "OK", "SET", key, 2)
-					until(t, "the client knows of the change", func() bool { v, _ := get().ToString(); return v == "2" })
+					until(t, "the cache to be invalidated", func() bool { v, _ := get().ToString(); return v == "2" })
 				}
 			}
 		}

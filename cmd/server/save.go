@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// saving is a save under way.
+// saveJob is a save in progress.
 type saveJob struct {
 	began  time.Time
 	cancel context.CancelCauseFunc
@@ -45,7 +45,7 @@ func (rm *rdbManager) Begin(done func(error)) bool {
 	return true
 }
 
-// ended notes the end of a save, and tells the other nodes.
+// finishSave records the result of a save and publishes it to the other nodes.
 func (rm *rdbManager) finishSave(ctx context.Context, s *saveJob, saved config.SaveRecord, err error) {
 	last, reason := rm.settings.Load().Last, ""
 	if last.Failed = err != nil; err == nil {
@@ -54,15 +54,15 @@ func (rm *rdbManager) finishSave(ctx context.Context, s *saveJob, saved config.S
 		reason = err.Error()
 	}
 	switch {
-	case ctx.Err() != nil: // somebody did not want it any more
-	case errors.As(err, new(snapshot.UnavailableError)): // that is no reason to refuse writes to the others
+	case ctx.Err() != nil: // the save was cancelled
+	case errors.As(err, new(snapshot.UnavailableError)): // unavailable shards must not block writes to the other shards
 	default:
 		rm.publish(ctx, config.LastSave, last.String())
 	}
 	rm.saveMu.Lock()
 	defer rm.saveMu.Unlock()
 	if err != nil && ctx.Err() == nil && reason != rm.lastError {
-		rm.g.log.Error("the keys could not be saved", "file", rm.Path(), "error", err)
+		rm.g.log.Error("snapshot save failed", "file", rm.Path(), "error", err)
 	}
 	if rm.running, rm.lastAttempt, rm.lastError = nil, time.Now(), reason; err == nil {
 		rm.lastDuration = time.Since(s.began)
@@ -71,11 +71,12 @@ func (rm *rdbManager) finishSave(ctx context.Context, s *saveJob, saved config.S
 	close(s.done)
 }
 
-// now saves the keys, and returns when that is done.
+// saveAndWait starts a new save and waits for it to finish.
 func (rm *rdbManager) saveAndWait(ctx context.Context) error {
 	defer context.AfterFunc(ctx, rm.stopSaving)()
 	ended := make(chan error, 1)
-	for !rm.Begin(func(err error) { ended <- err }) { // the one under way began too early
+	// The running save may miss recent changes, so wait for it and retry.
+	for !rm.Begin(func(err error) { ended <- err }) {
 		running := rm.runningSave()
 		if running == nil {
 			continue
@@ -98,7 +99,7 @@ func (rm *rdbManager) runningSave() *saveJob {
 
 var errSuperseded = errors.New("the save was interrupted by FLUSHALL or a shutdown")
 
-// stopSaving ends a save that is under way.
+// stopSaving cancels the running save, if any, and waits for it to finish.
 func (rm *rdbManager) stopSaving() {
 	if s := rm.runningSave(); s != nil {
 		s.cancel(errSuperseded)
@@ -109,7 +110,7 @@ func (rm *rdbManager) stopSaving() {
 // save takes a snapshot of the cluster and writes it to the file.
 func (rm *rdbManager) save(ctx context.Context) (saved config.SaveRecord, err error) {
 	if n := rm.unavailableShards(); n > 0 {
-		return saved, snapshot.UnavailableError{Cause: fmt.Errorf("%s not served", formatCountIs(int64(n), "shard"))}
+		return saved, snapshot.UnavailableError{Cause: fmt.Errorf("%s unavailable", formatCountIs(int64(n), "shard"))}
 	}
 	snap, err := rm.g.snapshots.Take(ctx)
 	if err != nil {
@@ -125,7 +126,7 @@ func (rm *rdbManager) save(ctx context.Context) (saved config.SaveRecord, err er
 	return saved, err
 }
 
-// sequence returns the position of a snapshot among those of the cluster.
+// sequence returns the sequence number that orders snap among the cluster's snapshots.
 func (rm *rdbManager) sequence(snap *snapshot.Snapshot) int64 {
 	return max(snap.Time.UnixMilli(), rm.settings.Load().Last.Sequence+1)
 }
@@ -158,7 +159,7 @@ func (rm *rdbManager) write(
 	return keys, err
 }
 
-// Path returns where the file is, "" if there is none.
+// Path returns the path of the RDB file, or "" if none is configured.
 func (rm *rdbManager) Path() string {
 	if rm.file == nil {
 		return ""
@@ -194,10 +195,11 @@ func (rm *rdbManager) Rewrite() bool {
 	return rm.g.storage.startCheckpoint(rm.g.Node.Env.Shards, rm.g.CommandCounter())
 }
 
-// retryAfter is how long save points wait after a save that has failed.
+// saveRetryDelay is how long save points are suspended after a failed save.
 const saveRetryDelay = 5 * time.Second
 
-// tick is called about once a second. It checks the files and the save points in the background, because both may wait.
+// tick is called about once a second. It checks the files and the save points in the background, because both checks
+// can block.
 func (rm *rdbManager) tick(now time.Time) {
 	if rm.file == nil || !rm.ticking.CompareAndSwap(false, true) {
 		return
@@ -210,8 +212,8 @@ func (rm *rdbManager) tick(now time.Time) {
 	})
 }
 
-// due reports whether a save point requires this node to save. Of the nodes that are up, the one with the lowest number
-// is responsible.
+// saveDue reports whether a save point requires this node to save. The lowest-numbered node that is up is responsible
+// for save points.
 func (rm *rdbManager) saveDue(now time.Time) bool {
 	set, d := rm.settings.Load(), rm.g.Node.Env.Topology.Load()
 	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < d.Self }
@@ -238,7 +240,8 @@ func (rm *rdbManager) saveDue(now time.Time) bool {
 	return changesSince(changes, set.Last.Changes) >= needed
 }
 
-// changesSince returns how many changes there were since a save. Shards that have come from a disk count anew.
+// changesSince returns the number of changes since a save, given the change counter now and at the time of the save.
+// The counter starts over when shards are loaded from disk.
 func changesSince(now, saved uint64) uint64 {
 	if now < saved {
 		return now
@@ -246,19 +249,19 @@ func changesSince(now, saved uint64) uint64 {
 	return now - saved
 }
 
-// publishFor is how long the catalog is waited for.
+// publishTimeout is how long publish waits for the catalog.
 const publishTimeout = 5 * time.Second
 
-// publish stores settings about saves, given as pairs of name and value, in the catalog and on this node.
+// publish stores save-related settings, given as name-value pairs, in the catalog and on this node.
 func (rm *rdbManager) publish(ctx context.Context, pairs ...string) {
 	if m := rm.g.member; m != nil {
 		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 		defer cancel()
 		if err := m.SetSettings(ctx, pairs...); err != nil {
-			rm.g.log.Warn("other nodes do not know that the keys were saved", "file", rm.Path(), "error", err)
+			rm.g.log.Warn("cannot publish save status to the cluster", "file", rm.Path(), "error", err)
 		}
 	}
-	if err := rm.g.Server.Config.Adopt(pairs); err != nil { // others do so soon
-		rm.g.log.Error("a setting of saves is not taken", "error", err)
+	if err := rm.g.Server.Config.Adopt(pairs); err != nil { // other nodes apply them from the catalog
+		rm.g.log.Error("cannot apply save status", "error", err)
 	}
 }

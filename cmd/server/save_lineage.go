@@ -19,8 +19,8 @@ import (
 // therefore records the lineage of its data in the catalog, and every node compares its own files with that. A file
 // that the data does not descend from is reported and never overwritten.
 
-// lineageSetting returns the name and value of the setting that starts a run with what this node has loaded. losses is
-// the result of sumOfLosses at that time.
+// lineageSetting returns the name and value of the setting that starts a new run from the data that this node loaded.
+// losses is the result of sumOfLosses at that time.
 func (rm *rdbManager) lineageSetting(losses int64) []string {
 	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", rm.runID, losses, rm.ancestors)}
 }
@@ -33,14 +33,16 @@ func sumOfLosses(d *topology.Topology) (sum int64) {
 	return sum
 }
 
-// runName derives the name of a run from a random seed and a number that tells it from other runs with that seed.
+// runName derives the name of a run from a random seed and a number that distinguishes it from other runs with that
+// seed.
 func runName(seed string, n int64) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", seed, n))
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// lineage returns the lineage of the cluster's present data, which supersedes all snapshots of the current run. When a
-// shard loses its data, a new run without ancestors begins, because earlier snapshots may be the only copy of that data.
+// lineage returns the lineage of the cluster's current data, which supersedes all snapshots of the current run. When a
+// shard loses its data, a new run without ancestors begins, because earlier snapshots may be the only copy of that
+// data.
 func (rm *rdbManager) lineage() dump.Lineage {
 	seed, rest, _ := strings.Cut(rm.settings.Load().Lineage, "/")
 	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
@@ -63,7 +65,7 @@ func (rm *rdbManager) checkFiles() {
 		if before != nil && slices.ContainsFunc(*before, func(old dump.Stored) bool { return old.Path == f.Path }) {
 			continue
 		}
-		rm.g.log.Warn("snapshot file holds data that the cluster has not loaded, and will not be overwritten",
+		rm.g.log.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
 			"action", fmt.Sprintf("if you need its data, load it with `troupe import %s`; then move it out of the directory",
 				suggest.Quote(f.Path)))

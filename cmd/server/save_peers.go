@@ -12,19 +12,21 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// topicSave is the topic of requests between nodes about saves. A request is one of the bytes below.
+// topicSave is the peer topic for save-related requests. Each request is a single byte, one of the constants below.
 const topicSave peer.Topic = 'S'
 
 const (
-	// askChanges requests the sum of the change counters of a node's shards, as 8 bytes in little-endian order.
+	// requestChanges asks for the sum of the change counters of a node's shards. The response is a little-endian
+	// uint64.
 	requestChanges = iota
-	// askFlushed tells a node that FLUSHALL has run. It responds when its file no longer holds the deleted keys.
+	// requestSaveAfterFlush notifies a node that FLUSHALL has run. The node responds once its file no longer holds the
+	// deleted keys.
 	requestSaveAfterFlush
 )
 
-var errSaveRequest = errors.New("malformed request about a save")
+var errSaveRequest = errors.New("malformed save request")
 
-// hear answers a request of another node. It runs on an event loop.
+// handleRequest handles a topicSave request from another node. It runs on an event loop.
 func (rm *rdbManager) handleRequest(_ topology.MemberNumber, request []byte, respond func([]byte)) error {
 	if respond == nil || len(request) != 1 {
 		return errSaveRequest
@@ -45,7 +47,7 @@ func (rm *rdbManager) handleRequest(_ topology.MemberNumber, request []byte, res
 	return nil
 }
 
-// missing returns the number of shards that no node serves, as far as this node knows.
+// unavailableShards returns the number of shards that no node serves, as far as this node knows.
 func (rm *rdbManager) unavailableShards() (n int) {
 	d := rm.g.Node.Env.Topology.Load()
 	for _, a := range d.Assignments {
@@ -57,8 +59,8 @@ func (rm *rdbManager) unavailableShards() (n int) {
 	return n
 }
 
-// askOthers sends a request to all other nodes that are not suspected to be down. It returns their responses, which are
-// nil for nodes that did not respond in time.
+// queryPeers sends a request to all peers that are not suspected to be down, and returns their responses. The response
+// is nil for a peer that did not respond in time.
 func (rm *rdbManager) queryPeers(request byte) [][]byte {
 	others := slices.DeleteFunc(rm.g.Server.Peers(), rm.g.peers.Suspected)
 	responses := make([][]byte, len(others))
@@ -70,9 +72,9 @@ func (rm *rdbManager) queryPeers(request byte) [][]byte {
 	return responses
 }
 
-// flushed implements saga.Env.Flushed. With save points, Redis replaces its file before it replies to FLUSHALL, so that
-// a crash cannot bring the keys back. Any node may have a file here, and any node may be the first to start after a
-// crash, so all nodes that have a file replace it.
+// onFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
+// so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
+// start after a crash, so every node that has a file replaces it.
 func (rm *rdbManager) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
@@ -89,7 +91,7 @@ func (rm *rdbManager) onFlushAll(call *saga.Call) (beforeReply func(done func())
 			}
 			responses := rm.queryPeers(requestSaveAfterFlush)
 			if slices.ContainsFunc(responses, func(a []byte) bool { return a == nil }) && rm.hasSavePoints() && rm.ctx.Err() == nil {
-				rm.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
+				rm.g.log.Warn("peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys")
 			}
 			own.Wait()
 		})
@@ -102,13 +104,14 @@ func (rm *rdbManager) saveAfterFlush() {
 	begun := rm.flushSaves.Load()
 	rm.flushMu.Lock()
 	defer rm.flushMu.Unlock()
-	if rm.flushSaves.CompareAndSwap(begun, begun+1) { // Otherwise a save has begun and ended since this call.
+	// Otherwise another save started and finished while this call waited.
+	if rm.flushSaves.CompareAndSwap(begun, begun+1) {
 		rm.stopSaving()
 		_ = rm.saveAndWait(rm.ctx)
 	}
 }
 
-// changesOfOthers returns the sum of the change counters of the other nodes that respond.
+// peerChanges returns the sum of the change counters of the peers that respond.
 func (rm *rdbManager) peerChanges() (sum uint64) {
 	for _, response := range rm.queryPeers(requestChanges) {
 		if len(response) == 8 {
@@ -118,7 +121,7 @@ func (rm *rdbManager) peerChanges() (sum uint64) {
 	return sum
 }
 
-// changes returns the sum of the change counters of this node's shards, as of their last tick.
+// localChanges returns the sum of the change counters of this node's shards, as of their last tick.
 func (rm *rdbManager) localChanges() (n uint64) {
 	for _, h := range rm.g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestScanIsSentWhole: a SCAN whose keys are on another node is carried out there, in one step. Several of a pipeline are under
-// way at once, and nothing that changes a key is beside them.
+// TestScanIsDelegated verifies that a SCAN of another node's keys runs there in a single step. Pipelined SCANs may run
+// concurrently, but not with a write in the same pipeline.
 func TestScanIsDelegated(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		ctx := t.Context()
@@ -58,7 +58,7 @@ func TestScanIsDelegated(t *testing.T) {
 					want--
 				}
 				if keys, _ := scan.Val(); len(keys) != want {
-					t.Errorf("SCAN %d of node %d: %d keys, not %d", at, i+1, len(keys), want)
+					t.Errorf("SCAN %d on node %d: got %d keys, want %d", at, i+1, len(keys), want)
 				}
 			}
 			if size := replies[len(replies)-1].(*redis.IntCmd).Val(); size != int64(1000-i-1) {

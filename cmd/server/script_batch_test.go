@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// counting are scripts that add one to both of their keys, and reply with the first. All but the first cannot run in a group.
+// counterScripts increment both of their keys and return the first. Only the first script can run in a batch.
 var counterScripts = []string{
 	"redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return redis.call('INCR', KEYS[1])",
@@ -22,8 +22,8 @@ var counterScripts = []string{
 	"redis.call('INCR', KEYS[2]) redis.pcall('SPOP', KEYS[2]) return redis.call('INCR', KEYS[1])",
 }
 
-// TestPipelinedScripts: scripts of a pipeline run once each and in their order, with other commands in between, whether their
-// groups hold or fall apart.
+// TestPipelinedScripts verifies that pipelined scripts run once each and in order with other commands, whether their
+// batches succeed or are split up.
 func TestPipelinedScripts(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const each, depth, rounds = 3, 20, 20
@@ -36,7 +36,8 @@ func TestPipelinedScripts(t *testing.T) {
 					pipe := clients[i/each].Pipeline()
 					for n := range depth {
 						script := counterScripts[0]
-						if r.IntN(30) == 0 { // with a text of its own, as one that has not fitted is not tried again soon
+						// A unique body, because a script that failed to batch is not batched again for a while.
+						if r.IntN(30) == 0 {
 							script = fmt.Sprint(counterScripts[r.IntN(len(counterScripts))], " --", i, round, n)
 						}
 						if pipe.Eval(t.Context(), script, []string{own, shared[n%len(shared)]}); r.IntN(15) == 0 {
@@ -64,13 +65,13 @@ func TestPipelinedScripts(t *testing.T) {
 			sum += n
 		}
 		if want := each * len(nodes) * depth * rounds; sum != want {
-			t.Errorf("%d scripts have run, want %d", sum, want)
+			t.Errorf("%d scripts ran, want %d", sum, want)
 		}
 	})
 }
 
-// TestScriptsShareASaga: a pipeline of scripts over nodes takes far fewer orders than one each. A script's own error is not
-// taken for the group's.
+// TestScriptsShareASaga verifies that a pipeline of cross-node scripts needs far fewer saga requests than one per
+// script, and that a script's own error is not mistaken for a failure of its batch.
 func TestScriptsShareASaga(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
@@ -87,11 +88,12 @@ func TestScriptsShareASaga(t *testing.T) {
 		t.Fatal(err)
 	}
 	if orders := nodes[1].Server.PeerNet.Served(); orders > scripts/2 {
-		t.Errorf("%d orders for %d scripts", orders, scripts)
+		t.Errorf("%d saga requests for %d scripts", orders, scripts)
 	}
 }
 
-// TestBusyQueueSharesSagas: while moves between two lists wait for each other's locks, those of many clients collect in one group.
+// TestBusyQueueSharesSagas verifies that when many clients move elements between the same two lists, the commands that
+// wait for locks are batched.
 func TestBusyQueueSharesSagas(t *testing.T) {
 	const workers, depth, rounds = 50, 16, 10
 	nodes, clients := startStaticCluster(t, 3, 16, false)
@@ -113,6 +115,6 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
 	orders := nodes[1].Server.PeerNet.Served()
 	if t.Log(orders, " orders"); orders > workers*depth*rounds/3 {
-		t.Errorf("%d orders for %d moves", orders, workers*depth*rounds)
+		t.Errorf("%d saga requests for %d moves", orders, workers*depth*rounds)
 	}
 }

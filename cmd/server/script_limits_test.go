@@ -71,7 +71,7 @@ func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
 	}
 }
 
-// A long script takes a different path in each of these commands, because it is compiled off the event loop.
+// A long script is compiled off the event loop, which takes a different code path in each of these commands.
 func TestLongScripts(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()

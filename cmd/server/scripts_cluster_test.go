@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestScriptsAnnounceOnce: a script that begins on one node and has to go on over several announces what it has done, once.
+// TestRestartedScriptNotifiesOnce verifies that a script that starts on one node and has to restart across several
+// emits each keyspace event once.
 func TestRestartedScriptNotifiesOnce(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for _, c := range clients {
@@ -25,7 +26,7 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 		for events := 0; ; events++ {
 			key := strings.TrimPrefix(w.readReply(), "pmessage __keyevent@0__:* __keyevent@0__:set ")
 			if got[key]++; got[key] > 1 {
-				t.Errorf("%s is announced %d times", key, got[key])
+				t.Errorf("got an event for %s %d times", key, got[key])
 			}
 			if len(got) == 81 {
 				break
@@ -35,7 +36,8 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 	})
 }
 
-// TestScriptsInTransactions: a transaction finds the scripts that it has loaded, and not those that it has forgotten.
+// TestScriptsInTransactions verifies that commands in a transaction see the effects of an earlier SCRIPT LOAD or SCRIPT
+// FLUSH in it.
 func TestScriptsInTransactions(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		w, id := dialRESP(t, nodes[0]), sha("return 7")
@@ -50,7 +52,8 @@ func TestScriptsInTransactions(t *testing.T) {
 	})
 }
 
-// TestBusyEverywhere: while a script takes too long all nodes say so, also to those who have come before.
+// TestBusyIsClusterWide verifies that all nodes reply BUSY while a script runs too long, including to clients that were
+// already waiting.
 func TestBusyIsClusterWide(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for _, c := range clients {
@@ -58,24 +61,25 @@ func TestBusyIsClusterWide(t *testing.T) {
 		}
 		looping, waiting := dialRESP(t, nodes[len(nodes)-1]), dialRESP(t, nodes[0])
 		looping.send(`EVAL "while true do end" 1 k`)
-		for got := ""; !strings.HasPrefix(got, "-BUSY "); got = waiting.readReply() { // the script may not have begun
+		// The script may not have started yet.
+		for got := ""; !strings.HasPrefix(got, "-BUSY "); got = waiting.readReply() {
 			if got != "" && got != "nil" {
-				t.Fatalf("who waits hears %q", got)
+				t.Fatalf("the waiting client got %q", got)
 			}
 			waiting.send("GET k")
 		}
 		for _, c := range clients {
-			until(t, "the node is busy", func() bool { return strings.HasPrefix(do(t, c, "GET", "other"), "BUSY ") })
+			until(t, "the node to reply BUSY", func() bool { return strings.HasPrefix(do(t, c, "GET", "other"), "BUSY ") })
 		}
 		expect(t, clients[0], "OK", "SCRIPT", "KILL")
 		looping.readReply()
 		for _, c := range clients {
-			until(t, "the node is not busy any more", func() bool { return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ") })
+			until(t, "the node to stop replying BUSY", func() bool { return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ") })
 		}
 	})
 }
 
-// TestInfoCountsWhatScriptsCall: as Redis does it.
+// TestInfoCountsScriptCalls verifies that commandstats includes the commands called by scripts, as in Redis.
 func TestInfoCountsScriptCalls(t *testing.T) {
 	_, clients := startStaticCluster(t, 1, 16, false)
 	expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")

@@ -15,8 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// sharedCatalog is a catalog that all nodes of a test have in common. They come to
-// know of changes a while after they are made.
+// sharedCatalog is a fake catalog shared by all nodes of a test. Changes reach the nodes after a delay.
 type sharedCatalog struct {
 	session.Cluster
 	nodes []*server.Gateway
@@ -34,7 +33,7 @@ func useSharedCatalog(t *testing.T, nodes []*server.Gateway) *sharedCatalog {
 	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
 	for _, g := range nodes {
 		g.Server.Cluster = c
-		g.Server.ClientCount() // takes the lock that sessions are opened under: they see it
+		g.Server.ClientCount() // takes the lock under which sessions open, so that they see the assignment
 	}
 	return c
 }
@@ -91,24 +90,24 @@ func TestClusterWideSettings(t *testing.T) {
 		c := useSharedCatalog(t, nodes)
 		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1, "client-output-buffer-limit", "pubsub 1mb 1k 5")
-		for i := range nodes { // when it has answered
+		for i := range nodes { // the settings are in effect everywhere once the reply arrives
 			if get(i, "timeout") != "77" || get(i, "hash-max-listpack-entries") != "1" ||
 				get(i, "client-output-buffer-limit") != "normal 0 0 0 slave 268435456 67108864 60 pubsub 1048576 1000 5" {
 				t.Errorf("node %d has timeout %s, limits %s", i+1, get(i, "timeout"), get(i, "client-output-buffer-limit"))
 			}
 		}
-		for i := range 20 { // shards obey
+		for i := range 20 { // the shards apply the setting
 			key := fmt.Sprint("h", i)
 			expect(t, clients[0], "2", "HSET", key, "a", 1, "b", 2)
 			expect(t, clients[0], "hashtable", "OBJECT", "ENCODING", key)
 		}
 		before := c.storedSettings()
-		// A node's own stay its own.
+		// Node-local settings are not propagated.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "loglevel", "debug")
 		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
-			t.Errorf("loglevel went to others, or to the catalog: %q", c.storedSettings())
+			t.Errorf("loglevel was propagated to other nodes or the catalog: %q", c.storedSettings())
 		}
-		// All or nothing, whatever is wrong, and wherever it belongs.
+		// CONFIG SET is all-or-nothing, whether the invalid setting is local or cluster-wide.
 		for _, wrong := range [][]any{
 			{"loglevel", "notice", "timeout", "x"}, {"timeout", 5, "loglevel", "x"}, {"timeout", 5, "loglevel", "notice", "port", 1},
 			{"timeout", 5, "nothing", 1}, {"timeout", 5, "loglevel"},
@@ -119,21 +118,21 @@ func TestClusterWideSettings(t *testing.T) {
 		}
 		c.failWith(context.DeadlineExceeded)
 		if got := do(t, clients[1], "CONFIG", "SET", "timeout", 5, "loglevel", "notice"); !strings.HasPrefix(got, "TRYAGAIN ") {
-			t.Errorf("without a catalog: %s", got)
+			t.Errorf("with an unavailable catalog: got %s, want TRYAGAIN", got)
 		}
 		c.failWith(nil)
 		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
-			t.Errorf("what was refused has changed something: %q", c.storedSettings())
+			t.Errorf("a rejected CONFIG SET changed a setting: %q", c.storedSettings())
 		}
 		expect(t, clients[2], "OK", "CONFIG", "SET", "timeout", 5, "loglevel", "warning")
 		if get(0, "timeout") != "5" || get(2, "loglevel") != "warning" || get(0, "loglevel") != "notice" {
-			t.Error("settings of both kinds at once")
+			t.Error("CONFIG SET with both local and cluster-wide settings was not applied correctly")
 		}
 		expect(t, clients[0], "OK", "CONFIG", "SET", "requirepass", "secret")
 		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		defer late.Close()
 		if got := do(t, late, "GET", "k"); !strings.HasPrefix(got, "NOAUTH") {
-			t.Errorf("without the cluster's password: %s", got)
+			t.Errorf("without the cluster's password: got %s, want NOAUTH", got)
 		}
 	})
 }
@@ -144,9 +143,9 @@ func TestScriptsInTheCatalog(t *testing.T) {
 	const body = "return 7"
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	if _, ok := c.Script(sha(body)); !ok {
-		t.Error("the catalog has no script")
+		t.Error("the script is not in the catalog")
 	}
-	for _, g := range nodes { // as if all had been started again
+	for _, g := range nodes { // simulates a restart of all nodes
 		g.Node.Env.Scripts.Flush()
 	}
 	expect(t, clients[1], "[1]", "SCRIPT", "EXISTS", sha(body))
@@ -160,7 +159,7 @@ func TestScriptsInTheCatalog(t *testing.T) {
 	expect(t, clients[2], noScript, "EVALSHA", sha(body), 0)
 }
 
-// Commands for all nodes are carried out with a transaction, in the order of its queue.
+// Cluster-wide commands in a transaction run in the order in which they were queued.
 func TestClusterWideCommandsInTransactions(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		useSharedCatalog(t, nodes)
@@ -192,13 +191,13 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 				got = err.Error()
 			}
 			if got != want[i] && !(strings.HasPrefix(want[i], "cluster_nodes") && strings.Contains(got, want[i])) {
-				t.Errorf("%v: %s, want %s", args[i], got, want[i])
+				t.Errorf("%v: got %s, want %s", args[i], got, want[i])
 			}
 		}
 		if got := nodes[1].Server.Config.Value("timeout"); got != "9" {
-			t.Errorf("timeout %s", got)
+			t.Errorf("timeout is %s, want 9", got)
 		}
-		// One that is not carried out does nothing.
+		// An aborted transaction has no effect.
 		err := clients[1].Watch(ctx, func(tx *redis.Tx) error {
 			clients[0].Set(ctx, "watched", "other", 0)
 			_, err := tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
@@ -209,15 +208,15 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 			return err
 		}, "watched")
 		if err != redis.TxFailedErr {
-			t.Errorf("watched: %v", err)
+			t.Errorf("got %v, want the transaction to be aborted by WATCH", err)
 		}
 		expect(t, clients[0], "[1]", "SCRIPT", "EXISTS", sha(body))
 		expect(t, clients[0], "map[timeout:9]", "CONFIG", "GET", "timeout")
 	})
 }
 
-// What a node that does not answer might know or have to do is said to be so; one that
-// is down has nothing to say.
+// Cluster-wide commands fail with CLUSTERDOWN if they depend on a node that is up but unresponsive. Nodes that are down
+// are ignored.
 func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	where := nodes[0].Server.Env.Topology
@@ -228,11 +227,11 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 		change(&d)
 		nodes[0].ApplyTopology(&d)
 	}
-	follow(func(d *topology.Topology) { // up, and nobody listens there
+	follow(func(d *topology.Topology) { // a member that is marked up, but has no listener
 		d.Members = append(d.Members, topology.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1})
 	})
 	const body = "return 1"
-	elsewhere := clientIDByName(t, clients[1], "") // any of another node
+	elsewhere := clientIDByName(t, clients[1], "") // any client of another node
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	expect(t, clients[0], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[0], noScript, "EVALSHA", sha("no"), 0)

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// patience is how long a test waits for what must come.
+// waitTimeout bounds waits for events that must happen.
 const waitTimeout = 20 * time.Second
 
 func until(t *testing.T, what string, holds func() bool) {
@@ -28,7 +28,7 @@ func until(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// do sends a command as it is written, and returns the reply or the error as text.
+// do sends a command and returns its reply or error as text.
 func do(t *testing.T, c redis.UniversalClient, args ...any) string {
 	t.Helper()
 	v, err := c.Do(t.Context(), args...).Result()
@@ -44,7 +44,7 @@ func do(t *testing.T, c redis.UniversalClient, args ...any) string {
 func expect(t *testing.T, c redis.UniversalClient, want string, args ...any) {
 	t.Helper()
 	if got := do(t, c, args...); got != want {
-		t.Errorf("%v: %s, want %s", args, got, want)
+		t.Errorf("%v: got %s, want %s", args, got, want)
 	}
 }
 
@@ -55,7 +55,7 @@ func sha(body string) string {
 
 const noScript = "NOSCRIPT No matching script. Please use EVAL."
 
-// both runs a test on both drivers.
+// withBothDrivers runs a test on a three-node cluster, once with each driver.
 func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("portable=%v", portable), func(t *testing.T) {
@@ -80,22 +80,22 @@ func TestScriptsAreClusterWide(t *testing.T) {
 		for _, c := range clients {
 			expect(t, c, "[1 0 1]", "SCRIPT", "EXISTS", sha(evaluated), sha("nothing"), sha(loaded))
 		}
-		know := 0 // the one that has run it, where the key is
+		know := 0 // only the key's primary, which ran the script, should have it
 		for _, g := range nodes {
 			if g.Node.Env.Scripts.Exists(sha(evaluated)) {
 				know++
 			}
 		}
 		if know != 1 {
-			t.Errorf("%d nodes know what was evaluated once", know)
+			t.Errorf("%d nodes have the script after one EVAL, want 1", know)
 		}
 		expect(t, clients[2], "value", "EVALSHA_RO", strings.ToUpper(sha(evaluated)), 1, "key1")
 		if !nodes[2].Node.Env.Scripts.Exists(sha(evaluated)) {
-			t.Error("what another node knew is not kept")
+			t.Error("a script fetched from another node was not cached")
 		}
 		expect(t, clients[2], noScript, "EVALSHA", sha("nothing"), 0)
 		expect(t, clients[2], noScript, "EVALSHA", "short", 0)
-		nodes[1].Node.Env.Scripts.Flush() // as one that has come later
+		nodes[1].Node.Env.Scripts.Flush() // simulates a node that joined later
 		expect(t, clients[1], "[k a]", "EVALSHA", sha(loaded), 1, "k", "a")
 		expect(t, clients[2], "OK", "SCRIPT", "FLUSH")
 		for _, c := range clients {
@@ -105,8 +105,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 	})
 }
 
-// A pipeline keeps its order while scripts are looked for, and a transaction finds
-// them too.
+// A pipeline stays in order while a script is fetched from another node, and a transaction can fetch scripts too.
 func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, _ []*server.Gateway, clients []*redis.Client) {
 		ctx := t.Context()
@@ -126,10 +125,10 @@ func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
 					return nil
 				})
 				if err != nil {
-					t.Fatalf("way %d: %v", i, err)
+					t.Fatalf("mode %d: %v", i, err)
 				}
 				if got := replies[2].(*redis.StringCmd).Val(); got != fmt.Sprint("ab", round) {
-					t.Errorf("way %d: %s", i, got)
+					t.Errorf("mode %d: got %s", i, got)
 				}
 			}
 		}
@@ -146,11 +145,11 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 		go func() { ended <- clients[at].Eval(context.Background(), endless, nil).Err() }()
 		until(t, "killed", func() bool { return do(t, clients[0], "SCRIPT", "KILL") == "OK" })
 		if err := <-ended; err == nil || !strings.Contains(err.Error(), "Script killed by user") {
-			t.Errorf("killed: %v", err)
+			t.Errorf("got %v, want the error for a killed script", err)
 		}
 		until(t, "over", func() bool { return do(t, clients[1], "SCRIPT", "KILL") == notBusy })
 	}
-	// Slow ones are ended before those that only run for long.
+	// SCRIPT KILL stops scripts that exceed the busy threshold before any others.
 	for _, c := range clients {
 		expect(t, c, "OK", "CONFIG", "SET", "busy-reply-threshold", 0)
 	}
@@ -162,18 +161,18 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	until(t, "slow", nodes[2].Node.Env.ScriptTracker.Busy)
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")
 	if err := <-slow; err == nil {
-		t.Error("the slow one was not killed")
+		t.Error("the busy script was not killed")
 	}
 	select {
 	case err := <-spared:
-		t.Errorf("another one was: %v", err)
+		t.Errorf("the other script was killed too: %v", err)
 	default:
 	}
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")
 	<-spared
 }
 
-// wait sends a command whose reply comes later.
+// doAsync sends a command in the background and returns a channel for its reply.
 func doAsync(t *testing.T, c *redis.Client, args ...any) chan string {
 	t.Helper()
 	reply := make(chan string, 1)
@@ -195,7 +194,7 @@ func clientIDByName(t *testing.T, c *redis.Client, name string) (clientID string
 			return strings.TrimPrefix(strings.Fields(line)[0], "id=")
 		}
 	}
-	t.Fatalf("no client is called %s", name)
+	t.Fatalf("no client is named %s", name)
 	return ""
 }
 
@@ -216,7 +215,7 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 			id := clientIDByName(t, clients[0], fmt.Sprint("client", i))
 			expect(t, others[i], id, "CLIENT", "ID")
 			if slices.Contains(ids, id) {
-				t.Errorf("two clients are %s", id)
+				t.Errorf("duplicate client ID %s", id)
 			}
 			ids = append(ids, id)
 		}
@@ -234,14 +233,14 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 				expect(t, clients[1], "0", "CLIENT", "UNBLOCK", ids[at])
 			}
 		}
-		// By number, by address in both forms, and by kind.
+		// Kill by ID, by address and by type.
 		expect(t, clients[0], "1", "CLIENT", "KILL", "ID", ids[1])
 		expect(t, clients[0], "0", "CLIENT", "KILL", "ID", ids[1])
 		addr := strings.TrimPrefix(strings.Fields(do(t, others[2], "CLIENT", "INFO"))[1], "addr=")
 		expect(t, clients[0], "OK", "CLIENT", "KILL", addr)
 		expect(t, clients[0], "ERR No such client", "CLIENT", "KILL", addr)
 		if again := do(t, others[2], "CLIENT", "ID"); again == ids[2] {
-			t.Error("a killed client goes on")
+			t.Error("the killed client is still connected")
 		}
 		for _, g := range nodes {
 			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(t.Context(), "news")
@@ -272,7 +271,8 @@ func TestClusterWideInfo(t *testing.T) {
 		}
 		for _, args := range [][]any{{"INFO", "everything"}, {"INFO", "Cluster_Totals"}} {
 			var got map[string]string
-			until(t, "all are counted", func() bool { // loops add what they have counted after their turn
+			// Loops publish their counters at the end of an iteration.
+			until(t, "all connections to be counted", func() bool {
 				got = section(clients[1], args...)
 				return got["cluster_total_connections_received"] == "3"
 			})
@@ -286,7 +286,7 @@ func TestClusterWideInfo(t *testing.T) {
 			}
 			var commands int
 			if fmt.Sscan(got["cluster_total_commands_processed"], &commands); commands < 90 {
-				t.Errorf("%d commands in all", commands)
+				t.Errorf("only %d commands were counted", commands)
 			}
 		}
 		for i, c := range clients {
@@ -310,7 +310,7 @@ func TestClusterWideInfo(t *testing.T) {
 	})
 }
 
-// What is about keys works for those on other nodes.
+// DEBUG subcommands work on the keys and shards of other nodes.
 func TestClusterWideDebug(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	for _, g := range nodes {
@@ -330,7 +330,7 @@ func TestClusterWideDebug(t *testing.T) {
 			for _, h := range g.Node.Env.Shards {
 				until(t, "idle", h.Mailbox.TryLock)
 				if h.Engine.KS.ActiveExpiryOff != off {
-					t.Errorf("node %d, shard %d: off is %v", i+1, h.Index, !off)
+					t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)
 				}
 				h.Mailbox.Unlock()
 			}
@@ -341,17 +341,17 @@ func TestClusterWideDebug(t *testing.T) {
 func TestShutdownStopsOnlyOneNode(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	if err := clients[1].WithTimeout(2*time.Second).Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
-		t.Error("SHUTDOWN was answered")
+		t.Error("SHUTDOWN returned a reply")
 	}
 	select {
 	case <-nodes[1].Done():
 	case <-time.After(waitTimeout):
-		t.Error("the node was not told")
+		t.Error("the node did not shut down")
 	}
 	for _, at := range []int{0, 2} {
 		select {
 		case <-nodes[at].Done():
-			t.Errorf("node %d was told too", at+1)
+			t.Errorf("node %d also shut down", at+1)
 		default:
 		}
 		expect(t, clients[at], "PONG", "PING")

@@ -18,23 +18,23 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// shutdown ends a node after a signal or SHUTDOWN: it moves the node's shards to the other nodes first. It implements
-// session.Shutdown.
+// shutdown stops a node after a signal or a SHUTDOWN command, first handing its shards off to other nodes. It
+// implements session.Shutdown.
 type shutdown struct {
 	g        *Gateway
 	notifier notifier
-	// over is closed when the node must end now.
+	// done is closed when the node must stop.
 	done chan struct{}
 
 	mu           sync.Mutex
-	member       *member   // nil: the node is in no cluster, or not yet
-	current      *handoff  // nil: nothing is being handed over
-	saveFailedAt time.Time // since when the keys cannot be saved; older than insistFor: this does not count any more
-	stopped      bool      // over is closed
-	superseded   bool      // as another node has taken over this one's shards
+	member       *member   // nil unless the node has joined a cluster
+	current      *handoff  // nil if no handoff is in progress
+	saveFailedAt time.Time // when the final save failed; ignored once older than forceWindow
+	stopped      bool      // done is closed
+	superseded   bool      // the node is stopping because its shards were failed over
 }
 
-// teller tells a person something. It may be nil.
+// notifier prints messages for the operator. A nil notifier discards them.
 type notifier func(string)
 
 func (t notifier) printf(format string, args ...any) {
@@ -43,17 +43,17 @@ func (t notifier) printf(format string, args ...any) {
 	}
 }
 
-// handover is one attempt to hand the node's shards over.
+// handoff is one attempt to move the node's shards to other nodes before it stops.
 type handoff struct {
 	cancel    context.CancelCauseFunc
-	options   session.ShutdownOptions // by all who have asked for it
+	options   session.ShutdownOptions // merged from all shutdown requests
 	began     time.Time
-	onFailure []func(reply.Error) // of the clients that wait
-	cancelled bool                // it has failed, and the node tells the cluster that it stays
-	done      chan struct{}       // closed when it is over
+	onFailure []func(reply.Error) // callbacks of the waiting clients
+	cancelled bool                // the handoff failed or was aborted, and the node is staying in the cluster
+	done      chan struct{}       // closed when the attempt has finished
 }
 
-// ask adds what another one wants.
+// mergeOptions adds the options of another shutdown request.
 func (h *handoff) mergeOptions(o session.ShutdownOptions) {
 	h.options.Force = h.options.Force || o.Force
 	h.options.Now = h.options.Now || o.Now
@@ -63,39 +63,41 @@ func (h *handoff) mergeOptions(o session.ShutdownOptions) {
 	}
 }
 
-// saveError tells that the keys could not be saved.
+// saveError wraps a failure to save the keys during shutdown.
 type saveError struct{ error }
 
 var (
-	errAborted        = errors.New("it was aborted")
-	errHandoffSkipped = errors.New("SHUTDOWN NOW skips the handover")
+	errAborted        = errors.New("shutdown aborted")
+	errHandoffSkipped = errors.New("SHUTDOWN NOW skips the handoff")
 )
 
 const (
-	// errShutdown is Redis's for clients whose SHUTDOWN was aborted.
+	// errShutdown is Redis's reply to a SHUTDOWN that failed or was aborted.
 	errShutdown reply.Error = "ERR Errors trying to SHUTDOWN. Check logs."
-	// stayFor is how long a node whose shutdown has failed tries to tell the catalog that it stays.
+	// cancelLeaveTimeout is how long a node tries to tell the catalog that it is staying after a failed shutdown.
 	cancelLeaveTimeout = 10 * time.Second
-	// insistFor is how long after a failure to save the keys another signal ends the node all the same.
+	// forceWindow is the period after a failed save in which a second signal stops the node anyway.
 	forceWindow = 10 * time.Second
 )
 
-// Shutdown moves the node's shards to the others, or saves the keys if there are none, and then closes Ended. With
-// now it closes Ended at once, and the node's data is lost.
+// Shutdown starts a shutdown and returns without waiting for it. The node hands its shards off to other nodes, or saves
+// its keys if it is the last node, and then closes the Done channel. If now is set, Done is closed immediately, and
+// data that is neither persisted nor replicated is lost.
 func (g *Gateway) Shutdown(now bool) {
 	g.shutdown.Begin(session.ShutdownOptions{Now: now, NoSave: now, Force: true}, nil)
 }
 
-// Signalled is Shutdown with the options of a setting, shutdown-on-sigint or shutdown-on-sigterm.
+// ShutdownOnSignal is like Shutdown, but takes its options from the named setting, shutdown-on-sigint or
+// shutdown-on-sigterm.
 func (g *Gateway) ShutdownOnSignal(setting string) {
 	has := func(word string) bool { return slices.Contains(strings.Fields(g.Server.Config.Value(setting)), word) }
 	g.shutdown.Begin(session.ShutdownOptions{Now: has("now"), Save: has("save"), NoSave: has("nosave"), Force: true, IgnoreSaveError: has("force")}, nil)
 }
 
-// Ended is closed when the node must end. The caller then calls Stop.
+// Done returns a channel that is closed when the node must stop. The caller must then call Stop.
 func (g *Gateway) Done() <-chan struct{} { return g.shutdown.done }
 
-// depose ends the node, as another one has taken its shards over while it did not answer.
+// stopSuperseded stops the node because its shards were failed over while it was unresponsive.
 func (s *shutdown) stopSuperseded() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,8 +107,8 @@ func (s *shutdown) stopSuperseded() {
 	}
 }
 
-// Anew tells whether a node that has ended is to start again, as another one has taken over its shards while it did not answer,
-// and returns the configuration for that: at the same addresses, and with whom it knew.
+// RejoinConfig reports whether a stopped node should restart because its shards were failed over while it was
+// unresponsive. If so, it returns a configuration that reuses the node's ports and adds all known members as seeds.
 func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 	g.shutdown.mu.Lock()
 	defer g.shutdown.mu.Unlock()
@@ -131,12 +133,13 @@ func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 			c.Join = append(c.Join, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 		}
 	}
-	c.Expect = 0 // there is a cluster
+	c.Expect = 0 // the cluster already exists
 	cfg.Cluster = &c
 	return cfg, true
 }
 
-// LeavingFor returns how long ago the node was told to end, 0 if it was not.
+// ShutdownElapsed returns how long the current shutdown has been running or, within forceWindow of a failed save, how
+// long ago that save failed. Otherwise it returns 0.
 func (g *Gateway) ShutdownElapsed() time.Duration {
 	g.shutdown.mu.Lock()
 	defer g.shutdown.mu.Unlock()
@@ -149,7 +152,7 @@ func (g *Gateway) ShutdownElapsed() time.Duration {
 	return 0
 }
 
-// joined tells that the node is in a cluster.
+// setMember records that the node has joined a cluster.
 func (s *shutdown) setMember(m *member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,7 +201,7 @@ func (s *shutdown) Abort() bool {
 	return !s.stopped
 }
 
-// end closes over. The caller holds the mutex.
+// stopLocked closes done and cancels any handoff in progress. The caller must hold s.mu.
 func (s *shutdown) stopLocked() {
 	if !s.stopped {
 		s.stopped = true
@@ -209,7 +212,8 @@ func (s *shutdown) stopLocked() {
 	}
 }
 
-// run moves the shards, and then ends the node or tells the waiting clients that it goes on.
+// run performs the handoff. It then either stops the node, or tells the waiting clients that the shutdown was
+// cancelled.
 func (s *shutdown) run(ctx context.Context, h *handoff, m *member) {
 	defer close(h.done)
 	shards, err := s.handOffOrSave(ctx, h, m)
@@ -219,8 +223,7 @@ func (s *shutdown) run(ctx context.Context, h *handoff, m *member) {
 	s.cancelLeave(m)
 	reason := errShutdown
 	if !errors.Is(context.Cause(ctx), errAborted) {
-		reason = reply.Error(fmt.Sprintf("ERR this node goes on, as it cannot hand over its data (%v). SHUTDOWN FORCE ends it "+
-			"all the same, and loses %s", err, formatCount(s.g.keyCount(), "key")))
+		reason = reply.Error(fmt.Sprintf("ERR Shutdown cancelled because this node cannot hand off its data (%v). SHUTDOWN FORCE stops it anyway and loses %s", err, formatCount(s.g.keyCount(), "key")))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,8 +238,9 @@ func (s *shutdown) run(ctx context.Context, h *handoff, m *member) {
 	}
 }
 
-// part saves the keys, if somebody has asked for that, and gives the node's shards to others. If nobody can take them it
-// saves what it has, unless that is on its disk.
+// handOffOrSave saves the keys if SAVE was requested, and moves the node's shards to other nodes. If no node can take
+// them, it saves the local keys instead, unless they are already in the on-disk log. It returns the number of shards
+// that the node held.
 func (s *shutdown) handOffOrSave(ctx context.Context, h *handoff, m *member) (shards int, err error) {
 	if m != nil && isWitness(m.Topology()) {
 		return 0, s.leaveAsWitness(ctx, m)
@@ -244,7 +248,7 @@ func (s *shutdown) handOffOrSave(ctx context.Context, h *handoff, m *member) (sh
 	others := m != nil && len(m.Topology().Members) > 1
 	if s.options(h).Save && others {
 		if err := s.g.rdb.saveAndWait(ctx); err != nil && s.options(h).IgnoreSaveError {
-			s.notify("The keys could not be saved to %s (%v). The shutdown continues, because it is forced.", s.g.rdb.Path(), err)
+			s.notify("Could not save the keys to %s (%v). Continuing, because the shutdown is forced.", s.g.rdb.Path(), err)
 		} else if err != nil {
 			return 0, saveError{err}
 		}
@@ -254,11 +258,11 @@ func (s *shutdown) handOffOrSave(ctx context.Context, h *handoff, m *member) (sh
 		return 0, errHandoffSkipped
 	}
 	save := !opts.NoSave && (opts.Save || s.g.rdb.hasSavePoints())
-	if save && !others && s.g.storage.dir != "" { // Like Redis, it brings the file up to date even though it has a log.
+	if save && !others && s.g.storage.dir != "" { // Like Redis, update the RDB file even if there is a log.
 		if err := s.g.rdb.saveOnShutdown(ctx); err != nil && !opts.IgnoreSaveError {
 			return 0, saveError{err}
 		} else if err != nil {
-			s.notify("The keys could not be saved to %s (%v), but they are in the log.", s.g.rdb.Path(), err)
+			s.notify("Could not save the keys to %s (%v), but they are preserved in the append-only log.", s.g.rdb.Path(), err)
 		}
 	}
 	save = save && s.g.storage.dir == ""
@@ -274,47 +278,47 @@ func (s *shutdown) handOffOrSave(ctx context.Context, h *handoff, m *member) (sh
 		}
 		err = catalog.NoEligibleMember
 		if m != nil && cluster.HasWitness(m.Topology()) {
-			_ = m.Cluster.AnnounceShutdown() // the witness waits for a new cluster then
+			_ = m.Cluster.AnnounceShutdown() // the witness then waits for a new cluster
 		}
 	}
 	return shards, err
 }
 
-// asked returns what is asked of a shutdown by now.
+// options returns the options that have been requested for h so far.
 func (s *shutdown) options(h *handoff) session.ShutdownOptions {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return h.options
 }
 
-// goesOn tells whether the node goes on after a handover that has ended so. If not, it
-// is told to end.
+// finish reports the result of the handoff to the operator and stops the node. It returns true if the shutdown was
+// cancelled instead.
 func (s *shutdown) finish(ctx context.Context, h *handoff, shards int, err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.stopped: // somebody did not want to wait
+	case s.stopped: // the node was stopped without waiting for the handoff
 		return false
 	case err == nil:
-		s.notify("Handed %s to the other nodes: nothing was lost.", formatCount(int64(shards), "shard"))
+		s.notify("Handed off %s to other nodes. No data was lost.", formatCount(int64(shards), "shard"))
 	case errors.Is(err, errGracefulRestart):
-		s.notify("Handed %s to the other nodes, until this one is started again: nothing was lost.", formatCount(int64(shards), "shard"))
+		s.notify("Handed off %s to other nodes until this node restarts. No data was lost.", formatCount(int64(shards), "shard"))
 	case errors.Is(err, cluster.ErrShardsRetained):
-		s.notify("What this node has is on its disk (%s), and is served again when it is started again.", formatCount(s.g.keyCount(), "key"))
+		s.notify("This node's data (%s) is on disk and will be served again when the node restarts.", formatCount(s.g.keyCount(), "key"))
 	case errors.Is(err, catalog.NoEligibleMember), errors.Is(err, errWitness), errors.Is(err, errHandoffSkipped):
 	case errors.Is(context.Cause(ctx), errAborted):
-		s.notify("The shutdown was aborted: this node goes on, with the shards that it still has.")
+		s.notify("Shutdown aborted. This node keeps running with its remaining shards.")
 		h.cancelled = true
 	case errors.As(err, new(saveError)) && h.options.IgnoreSaveError:
-		s.notify("The keys cannot be saved (%v): %s lost.", err, formatCountIs(s.g.keyCount(), "key"))
+		s.notify("Could not save the keys (%v): %s lost.", err, formatCountIs(s.g.keyCount(), "key"))
 	case errors.As(err, new(saveError)):
-		s.notify("This node goes on, as its keys cannot be saved: %v. Another Ctrl-C within %.0f s ends it, and loses %s.",
+		s.notify("Shutdown cancelled because the keys could not be saved: %v. Press Ctrl-C again within %.0f s to stop anyway and lose %s.",
 			err, forceWindow.Seconds(), formatCount(s.g.keyCount(), "key"))
 		h.cancelled = true
 	case h.options.Force:
-		s.notify("Not everything could be handed over (%v): %s lost.", err, formatCountIs(s.g.keyCount(), "key"))
+		s.notify("Could not hand off all shards (%v): %s lost.", err, formatCountIs(s.g.keyCount(), "key"))
 	default:
-		s.notify("This node goes on, as it cannot hand over its data: %v.", err)
+		s.notify("Shutdown cancelled because this node cannot hand off its data: %v.", err)
 		h.cancelled = true
 	}
 	if !h.cancelled {
@@ -323,7 +327,7 @@ func (s *shutdown) finish(ctx context.Context, h *handoff, shards int, err error
 	return h.cancelled
 }
 
-// stay takes back that the node is leaving.
+// cancelLeave resumes serving clients and tells the cluster that the node is no longer leaving.
 func (s *shutdown) cancelLeave(m *member) {
 	s.g.Server.ResumeAccepting()
 	if m == nil {
@@ -332,13 +336,14 @@ func (s *shutdown) cancelLeave(m *member) {
 	ctx, cancel := context.WithTimeout(context.Background(), cancelLeaveTimeout)
 	defer cancel()
 	if err := m.CancelLeave(ctx); err != nil {
-		s.notify("The cluster still takes this node for one that leaves (%v).", err)
+		s.notify("The cluster still considers this node to be leaving (%v).", err)
 	}
 }
 
 func (s *shutdown) notify(format string, args ...any) { s.notifier.printf(format, args...) }
 
-// leave hands the node's shards to the others, and says each second how many are left.
+// leave moves the node's shards to other nodes and removes it from the cluster. It reports progress at most once per
+// second.
 func (s *shutdown) leave(ctx context.Context, m *member, willSave bool) error {
 	done := make(chan error, 1)
 	go func() { done <- m.Leave(ctx, willSave) }()
@@ -358,22 +363,22 @@ func (s *shutdown) leave(ctx context.Context, m *member, willSave bool) error {
 	}
 }
 
-// tellLeft says how many shards there are still to hand over, and at first how to end without
-// that.
+// reportRemaining tells the operator how many shards remain to be handed off. The first report also explains how to
+// skip the handoff.
 func (s *shutdown) reportRemaining(shards int, first bool, me *topology.Member) {
-	text := fmt.Sprintf("Handing over to the other nodes: %s left.", formatCount(int64(shards), "shard"))
+	text := fmt.Sprintf("Handing off shards to other nodes: %s remaining.", formatCount(int64(shards), "shard"))
 	switch {
 	case first && me != nil && me.DiskID != 0:
-		text += " Another Ctrl-C leaves them on this node's disk."
+		text += " Press Ctrl-C again to stop now and leave them on this node's disk."
 	case first:
-		text += " Another Ctrl-C loses them."
+		text += " Press Ctrl-C again to stop now and lose them."
 	}
 	if shards > 0 {
 		s.notify("%s", text)
 	}
 }
 
-// keys returns how many keys there are in the node's shards.
+// keyCount returns the number of keys in the node's shards.
 func (g *Gateway) keyCount() (keys int64) {
 	for _, h := range g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
@@ -383,7 +388,7 @@ func (g *Gateway) keyCount() (keys int64) {
 	return keys
 }
 
-// count is a number of things, with a comma before each three digits.
+// formatCount formats n with thousands separators, followed by the singular or plural noun, as in "1,200 keys".
 func formatCount(n int64, what string) string {
 	if n == 1 {
 		return "1 " + what

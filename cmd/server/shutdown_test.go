@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// busyShard holds a shard of the node, so that it cannot be handed over, and returns how
-// to let it go.
+// busyShard locks the mailbox of one of the node's shards, so that the shard cannot be handed off, and returns the
+// function that unlocks it.
 func busyShard(t *testing.T, g *server.Gateway) (release func()) {
 	t.Helper()
 	for _, h := range g.Node.Env.Shards {
@@ -22,7 +22,7 @@ func busyShard(t *testing.T, g *server.Gateway) (release func()) {
 	return nil
 }
 
-// TestShutdownHandsOver: SHUTDOWN takes nothing with it, and can be called off.
+// TestShutdownHandsOff verifies that SHUTDOWN loses no data and can be aborted.
 func TestShutdownHandsOff(t *testing.T) {
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
@@ -31,7 +31,7 @@ func TestShutdownHandsOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "shards everywhere", func() bool {
+	eventually(t, "the shards to be balanced", func() bool {
 		st := status(t, clients[0])
 		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
 	})
@@ -39,17 +39,17 @@ func TestShutdownHandsOff(t *testing.T) {
 	ended := make(chan error, 1)
 	shutdown := func() { ended <- clients[1].Do(t.Context(), "SHUTDOWN").Err() }
 	go shutdown()
-	eventually(t, "a node that leaves", func() bool { return memberState(t, clients[0], "n2") == "leaving" })
+	eventually(t, "the node to start leaving", func() bool { return memberState(t, clients[0], "n2") == "leaving" })
 	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err != nil {
 		t.Errorf("SHUTDOWN ABORT: %v", err)
 	}
 	if err := <-ended; err == nil || err.Error() != "ERR Errors trying to SHUTDOWN. Check logs." {
-		t.Errorf("a SHUTDOWN that was aborted: %v", err)
+		t.Errorf("aborted SHUTDOWN returned %v", err)
 	}
-	eventually(t, "the node back", func() bool { return memberState(t, clients[0], "n2") == "up" })
+	eventually(t, "the node to be up again", func() bool { return memberState(t, clients[0], "n2") == "up" })
 	release()
 	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err == nil || err.Error() != "ERR No shutdown in progress." {
-		t.Errorf("nothing to abort: %v", err)
+		t.Errorf("SHUTDOWN ABORT without a shutdown returned %v", err)
 	}
 
 	go shutdown()
@@ -60,13 +60,13 @@ func TestShutdownHandsOff(t *testing.T) {
 		}
 	}
 	if st := status(t, clients[2]); len(st.Nodes) != 2 {
-		t.Errorf("%d nodes are left", len(st.Nodes))
+		t.Errorf("%d nodes remain, want 2", len(st.Nodes))
 	}
 	nodes[2].Shutdown(true)
 	<-nodes[2].Done()
 }
 
-// memberState returns the state of the member with this name, as a client is told.
+// memberState returns the state that TROUPE STATUS reports for the named member.
 func memberState(t *testing.T, c *redis.Client, name string) string {
 	t.Helper()
 	for _, n := range status(t, c).Nodes {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// slicesVariable makes commands that handle more than one element leave their event loops, and go on in slices of so many. It is
-// for tests.
+// slicesEnvVar names an environment variable for tests. If it is set, every command that handles more than one element
+// leaves its event loop and runs in slices of that many elements.
 const slicesEnvVar = "TROUPE_TEST_SLICES"
 
 func configureTestSlices(env *saga.Env) error {
@@ -19,7 +19,7 @@ func configureTestSlices(env *saga.Env) error {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return fmt.Errorf("%s: %q is no number of elements", slicesEnvVar, text)
+		return fmt.Errorf("%s: %q is not a positive integer", slicesEnvVar, text)
 	}
 	env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: n}
 	return nil

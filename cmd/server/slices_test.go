@@ -11,8 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestLongCommandsHoldUpNobody: while one client's command makes a value of a million elements, others use other keys of the same
-// shards, and nobody sees a part of the value.
+// TestLongCommandsDoNotBlockOthers runs a command that stores up to a million elements. Other clients must be able to
+// use other keys in the same shards, and must never see a partial result.
 func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	for _, c := range []struct {
 		nodes, all int
@@ -34,11 +34,13 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	}
 }
 
-// fewest is how many commands others get through at least while a long one runs. It keeps them waiting some hundred times for
-// a moment each; if it kept a shard or an event loop they would get through about two.
+// minConcurrentCommands is the minimum number of commands that other clients must complete during a long one. The long
+// command runs in a few hundred short slices. If it held a shard or an event loop throughout, only about two commands
+// would complete.
 const minConcurrentCommands = 20
 
-// alongside runs a long command, whose reply is want, and others meanwhile. size asks for the size of what it makes.
+// runAlongside runs the command long, which must reply want, while other clients send commands. size is the command
+// that returns the size of its result.
 func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
 	ctx, other := context.Background(), clients[len(clients)-1]
 	var over atomic.Bool
@@ -47,7 +49,7 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 		defer close(sizes)
 		for !over.Load() {
 			if n, err := other.Do(ctx, size...).Int64(); err != nil || n != 0 && n != want {
-				t.Errorf("somebody sees %d elements, error %v", n, err)
+				t.Errorf("a client saw a partial result of %d elements (error %v)", n, err)
 			}
 		}
 	}()
@@ -55,7 +57,7 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 	go func() {
 		n, err := clients[0].Do(ctx, long...).Int64()
 		if err == nil && n != want {
-			err = fmt.Errorf("it has replied %d", n)
+			err = fmt.Errorf("unexpected reply %d", n)
 		}
 		ended <- err
 	}()
@@ -66,11 +68,11 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 				t.Error(err)
 			}
 			<-sizes
-			if t.Logf("%d commands meanwhile", done); done < minConcurrentCommands {
-				t.Errorf("others have only got through %d commands", done)
+			if t.Logf("%d concurrent commands", done); done < minConcurrentCommands {
+				t.Errorf("only %d concurrent commands completed", done)
 			}
 			return
-		default: // keys of all shards, among them the slot of what is made
+		default: // keys in all shards, including the slot of the result
 			if err := other.Get(ctx, fmt.Sprintf("{%v}%d", long[1+done%2], done)).Err(); err != redis.Nil {
 				t.Error(err)
 			}
@@ -78,7 +80,7 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 	}
 }
 
-// fill makes a collection of n elements whose names are numbers from first on.
+// fillCollection creates a collection of n consecutive numbers, starting at first.
 func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
 	const together = 10_000
 	for ; n > 0; n, first = n-together, first+together {
@@ -94,7 +96,8 @@ func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
 	}
 }
 
-// TestCopiesInSlices: large values of all types come whole to keys of other shards and nodes, and other databases.
+// TestCopyInSlices verifies that large values of all types are copied and renamed intact across shards, nodes and
+// databases.
 func TestCopyInSlices(t *testing.T) {
 	t.Setenv("TROUPE_TEST_SLICES", "50")
 	for nodes := 1; nodes <= 3; nodes += 2 {
@@ -146,7 +149,7 @@ func TestCopyInSlices(t *testing.T) {
 			do("COPY", kind, kind, "DB", 1)
 			do("MOVE", kind+":1", 1)
 			if got := do("EXISTS", kind+":2"); got != int64(0) {
-				t.Errorf("%s is there after RENAME", kind)
+				t.Errorf("%s: the source still exists after RENAME", kind)
 			}
 			do("SWAPDB", 0, 1)
 			if got := look(kind) == want && look(kind+":1") == want; !got {

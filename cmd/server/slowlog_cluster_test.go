@@ -7,14 +7,15 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// TestSlowlogOfAllNodes: any node shows the slow commands and latencies of all, the latest first, and empties all logs.
+// TestClusterWideSlowlog verifies that any node shows the slow commands and latency events of all nodes, newest first,
+// and can reset them all.
 func TestClusterWideSlowlog(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range clients { // these nodes have no catalog, which would tell the others
+	for _, c := range clients { // there is no catalog to propagate the settings
 		if err := c.Do(ctx, "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than", 900000).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -31,7 +32,7 @@ func TestClusterWideSlowlog(t *testing.T) {
 	for _, c := range clients {
 		list, err := c.SlowLogGet(ctx, 3).Result()
 		if err != nil || len(list) != 3 {
-			t.Fatalf("%d entries, %v", len(list), err)
+			t.Fatalf("got %d entries, want 3 (error %v)", len(list), err)
 		}
 		for i, e := range list {
 			if want := seconds[2-i]; len(e.Args) != 3 || e.Args[2] != want || e.Duration < 900*time.Millisecond {
@@ -39,7 +40,8 @@ func TestClusterWideSlowlog(t *testing.T) {
 			}
 		}
 	}
-	if list, err := clients[1].Do(ctx, "LATENCY", "HISTORY", "command").Slice(); len(list) < 2 || err != nil { // 3 seconds or fewer
+	// Events in the same second are merged.
+	if list, err := clients[1].Do(ctx, "LATENCY", "HISTORY", "command").Slice(); len(list) < 2 || err != nil {
 		t.Errorf("latencies %v, %v", list, err)
 	}
 	if n, err := clients[1].Do(ctx, "LATENCY", "RESET").Int(); n != 1 || err != nil {

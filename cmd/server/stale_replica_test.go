@@ -124,7 +124,8 @@ func (c *observedCluster) finding(i int, name string) *health.Finding {
 	return nil
 }
 
-// acknowledgeLoss checks that node i reports a loss everywhere, and stops doing so after the suggested command.
+// acknowledgeLoss checks that node i reports a data loss in its metrics, log and health findings, and that the
+// suggested command clears it.
 func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 	t := c.t
 	reported := func(count string) bool {
@@ -139,10 +140,10 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 		t.Fatalf("health reports %+v", f)
 	}
 	if err := c.clients[i].Do(t.Context(), "TROUPE", "ACKNOWLEDGE-LOSS", 2).Err(); err == nil {
-		t.Error("a loss that has not happened was acknowledged")
+		t.Error("a nonexistent loss was acknowledged")
 	}
 	expect(t, c.clients[i], "OK", "TROUPE", "ACKNOWLEDGE-LOSS", 1)
-	eventually(t, "the end of the report", func() bool { return reported("0") && c.finding(i, "data_lost") == nil })
+	eventually(t, "the loss report to clear", func() bool { return reported("0") && c.finding(i, "data_lost") == nil })
 }
 
 func (c *observedCluster) removeNode(i, dead int) {
@@ -151,7 +152,8 @@ func (c *observedCluster) removeNode(i, dead int) {
 	})
 }
 
-// TestStaleReplicaIsPreferredToNothing loses a primary without a disk while its replica is out of the in-sync set.
+// TestStaleReplicaIsPreferredToNothing stops a primary that has no disk while its replica is out of the in-sync set.
+// The stale replica must be promoted.
 func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"restart", "forget"} {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// TestFill: a status has what was reported, and says what nobody has.
+// TestAddReport verifies that reported values appear in the status, and that unreported ones are marked unknown.
 func TestAddReport(t *testing.T) {
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 9, Self: 1,
@@ -24,7 +24,7 @@ func TestAddReport(t *testing.T) {
 		Moves:      []cluster.Move{{Shard: 1, ID: 7, Phase: "tail", Age: 1000, Keys: 4, Bytes: 99, KeysLeft: 1}, {Shard: 3, ID: 6}},
 	}, 50_000)
 	if st.Nodes[0].LastHeartbeat != 49_800 || st.Nodes[1].LastHeartbeat != 0 {
-		t.Errorf("heard at %d and %d", st.Nodes[0].LastHeartbeat, st.Nodes[1].LastHeartbeat)
+		t.Errorf("last heartbeats are at %d and %d", st.Nodes[0].LastHeartbeat, st.Nodes[1].LastHeartbeat)
 	}
 	if st.Nodes[0].Keys != 15 || st.Nodes[1].Keys != session.Unknown || st.Nodes[2].Keys != 0 {
 		t.Errorf("keys %d, %d, %d", st.Nodes[0].Keys, st.Nodes[1].Keys, st.Nodes[2].Keys)

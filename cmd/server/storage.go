@@ -27,47 +27,48 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// storage is what a node has of its shards besides what they hold in memory: the log of their changes, and with a
-// directory that log and checkpoints on its disk.
+// storage holds the state that makes a node's shards survive failures: the change log, the replication manager and, if
+// the node has a data directory, the on-disk log and checkpoints.
 type storage struct {
-	log    *changelog.Log // nil: nobody will need it
-	dir    string         // "": there is none
-	store  *persist.Store // nil: the data is in memory only
+	log    *changelog.Log // nil if nothing will ever read the log
+	dir    string         // "" if there is no on-disk log
+	store  *persist.Store // nil if the data is in memory only
 	logger *slog.Logger
-	// settings are the present ones.
+	// settings holds the current log settings.
 	settings  atomic.Pointer[config.LogSettings]
-	stopDelay func() // of what else reads the log, may be nil
-	// partners have copies of the shards, and this node has copies of theirs; nil: it is in no cluster.
+	stopDelay func() // stops the reader enabled by logDelayEnvVar; may be nil
+	// replication sends this node's log to its replicas and holds its replicas of other nodes. It is nil if the node is
+	// not in a cluster.
 	replication *replication.Manager
 	redisSync   redisSync
 
 	ctx       context.Context
-	rewriting atomic.Bool // of all shards; or they will be at once
+	rewriting atomic.Bool // a checkpoint of all shards is running or about to start
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 
-	// nextExpiry is the log position from which expireOutcomes is due again.
+	// nextExpiry is the log position at which expireOutcomes is next due.
 	nextExpiry atomic.Uint64
-	pruning    atomic.Bool // pruneSetAside is at work, or has finished
+	pruning    atomic.Bool // pruneSetAside is running, or has nothing left to do
 
 	mu            sync.Mutex
-	restored      *persist.Restored // what the last process has left, as far as no shard has taken it
+	restored      *persist.Restored // data loaded from disk that no shard has claimed yet
 	recoveredTxns *coordinator.RecoveredTxns
 	fs            *vfs.OS
 	durability    durability
 }
 
 const (
-	// dataDir is the folder in a node's --dir with the data of its shards.
+	// dataDir is the subdirectory of --dir that holds the node's own shards.
 	dataDir = "data"
-	// copiesDir is that with its copies of other nodes' shards.
+	// replicasDir is the subdirectory of --dir that holds replicas of other nodes' shards.
 	replicasDir = "replicas"
-	// setAsideDir begins the name that dataDir gets when the cluster has given up the data.
+	// setAsidePrefix is the prefix of the name that dataDir is renamed to when the cluster no longer uses its data.
 	setAsidePrefix = "data-set-aside-"
 )
 
-// delayVariable makes a node have a log that is safe only so long after each change, as if
-// that had to reach a disk or another node. With 0 it is safe at once. It is for tests.
+// logDelayEnvVar names an environment variable for tests. It delays the commit of every change by the given duration,
+// which simulates a disk or a replica. With 0, changes commit immediately.
 const logDelayEnvVar = "TROUPE_TEST_LOG_DELAY"
 
 func (s *storage) open(cfg *Config) error {
@@ -77,7 +78,7 @@ func (s *storage) open(cfg *Config) error {
 		s.dir = cfg.Cluster.Dir
 	} else if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
 		if _, err := os.Stat(filepath.Join(cfg.Cluster.Dir, dataDir)); err == nil && cfg.Cluster.Witness {
-			return fmt.Errorf("--dir %s has keys, which a witness does not keep: give it a folder of its own", cfg.Cluster.Dir)
+			return fmt.Errorf("--dir %s contains keys, but a witness stores none: give the witness its own directory", cfg.Cluster.Dir)
 		} else if err == nil {
 			return errLogIgnored(cfg.Cluster.Dir)
 		}
@@ -88,7 +89,7 @@ func (s *storage) open(cfg *Config) error {
 	}
 	if s.log = changelog.New(); !delayed {
 		if s.dir == "" {
-			s.log = changelog.NewAsleep() // until there are partners
+			s.log = changelog.NewAsleep() // disabled until replication needs it
 		}
 		return nil
 	}
@@ -106,17 +107,17 @@ func hasLog(dir string) bool {
 	return ok
 }
 
-// errLogIgnored refuses to start without the append-only log in dir, because any snapshot file beside it may be older.
+// errLogIgnored returns the startup error for a directory whose append-only log would be ignored. The node must not
+// start, because any snapshot file next to the log may be older.
 func errLogIgnored(dir string) error {
-	return fmt.Errorf("%s has keys that --appendonly no would leave out: start with --appendonly yes. "+
-		"To turn the log off, stop that node with SHUTDOWN SAVE and move %s away", dir, filepath.Join(dir, dataDir))
+	return fmt.Errorf("%s contains keys that --appendonly no would ignore: start with --appendonly yes. To turn the log off, then stop the node with SHUTDOWN SAVE and move %s elsewhere", dir, filepath.Join(dir, dataDir))
 }
 
-// restore reads what the last process has left in the directory, and starts to write there. progress gets texts for
-// people. outcomes is persist.Options.Outcomes.
+// restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
+// human-readable status messages. outcomes is passed on as persist.Options.Outcomes.
 func (s *storage) restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
-		return fmt.Errorf("%s holds files that are not Troupe's: give the node a directory of its own with --dir", data)
+		return fmt.Errorf("%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
 	}
 	fs, err := vfs.OpenOS(filepath.Join(s.dir, dataDir))
 	if errors.Is(err, vfs.ErrInUse) {
@@ -129,12 +130,12 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 	s.durability.init(s)
 	s.durability.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.durability.recovery.AwaitNewPoint, KeepHandedOff: true,
-		Progress: func(done int64) { progress(fmt.Sprintf("reading its data from the disk: %d MB", done>>20)) },
+		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load()
 }
 
-// read reads the node's data, and starts to write.
+// load reads the node's data from disk and starts appending to the on-disk log.
 func (s *storage) load() error {
 	o, origins := s.durability.options, replication.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer origins.Close()
@@ -142,27 +143,28 @@ func (s *storage) load() error {
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
-		return fmt.Errorf("the data in %s: %w. If there is no better copy, `troupe repair --dir %s` saves what can be saved", filepath.Join(s.dir, dataDir), err, suggest.Quote(s.dir))
+		return fmt.Errorf("load data from %s: %w. If you have no better copy, run `troupe repair --dir %s` to salvage the readable data", filepath.Join(s.dir, dataDir), err, suggest.Quote(s.dir))
 	case err != nil:
-		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
+		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.store, s.restored = store, found
 	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
-		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
+		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
-	found.Outcomes = nil // s.past has those that are needed.
+	found.Outcomes = nil // s.recoveredTxns holds the ones that are still needed.
 	if s.restored.TruncatedBytes > 0 {
-		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.restored.TruncatedBytes)
+		s.logger.Warn("truncated an incomplete log tail left by a crash", "bytes", s.restored.TruncatedBytes)
 	}
 	return nil
 }
 
-// Repair makes the data in a node's --dir readable again, see persist.Repair. With look it only tells what is damaged.
+// Repair makes the data in a node's --dir loadable again; see persist.Repair. If dryRun is set, it only reports the
+// damage.
 func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
 	if _, err := os.Stat(filepath.Join(dir, dataDir)); err != nil {
-		return nil, fmt.Errorf("%s has no data of a node: %w", dir, err)
+		return nil, fmt.Errorf("%s contains no node data: %w", dir, err)
 	}
 	fs, err := vfs.OpenOS(filepath.Join(dir, dataDir))
 	if errors.Is(err, vfs.ErrInUse) {
@@ -175,7 +177,8 @@ func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
 	return persist.Repair(fs, dryRun)
 }
 
-// take returns what the disk has of a shard. It is coordinator.Options.Kept.
+// takeShard returns the data restored from disk for a shard and passes its ownership to the caller. It implements
+// coordinator.Options.RecoverShard.
 func (s *storage) takeShard(shard int) coordinator.RecoveredShard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,17 +200,17 @@ func (s *storage) ID() uint64 {
 	return s.restored.ID
 }
 
-// Kept implements cluster.Disk.
+// StoredShards implements cluster.Disk.
 func (s *storage) StoredShards() (all []topology.StoredShard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range s.restored.Shards { // the order has no effect
+	for i, d := range s.restored.Shards { // iteration order does not matter
 		all = append(all, topology.StoredShard{Shard: i, Epoch: d.Epoch, MoveID: d.Move})
 	}
 	return all
 }
 
-// SetAside implements cluster.Disk.
+// MoveAside implements cluster.Disk.
 func (s *storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,7 +237,7 @@ func (s *storage) MoveAside() (path string, err error) {
 	return path, err
 }
 
-// sync makes durable what is in the log. It does nothing for a node without a directory.
+// sync makes everything in the log durable. It does nothing if the node has no on-disk log.
 func (s *storage) sync() error {
 	if s.store == nil {
 		return nil
@@ -243,10 +246,11 @@ func (s *storage) sync() error {
 	return s.store.Sync()
 }
 
-// empty tells whether the disk has no data of any shard.
+// empty reports whether no shard data was restored from disk.
 func (s *storage) empty() bool { return s.store == nil || len(s.restored.Shards) == 0 }
 
-// bring makes data that of the node's shards, under these epochs, as if the last process had left it.
+// importShards writes the given keyspaces to the log under the given epochs, and registers them as if they had been
+// restored from disk.
 func (s *storage) importShards(data []*keyspace.Keyspace, epochs []uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -257,22 +261,22 @@ func (s *storage) importShards(data []*keyspace.Keyspace, epochs []uint64) error
 	return s.store.Sync()
 }
 
-// obey takes the settings of the log.
+// applySettings applies new log settings.
 func (s *storage) applySettings(l *config.LogSettings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.settings.Swap(l); old != nil && *old != *l && s.dir == "" && s.logger != nil {
-		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect on this node, because appendonly is no")
+		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect with appendonly no")
 	}
 	if s.store != nil {
 		s.store.SetPolicy(syncPolicies[l.Sync])
 	}
 }
 
-// policies are the values of appendfsync.
+// syncPolicies maps the values of appendfsync to sync policies.
 var syncPolicies = map[string]persist.Policy{"everysec": persist.EverySecond, "always": persist.Always, "no": persist.Never}
 
-// checkpoint makes checkpoints of the shards if the log has become long.
+// checkpointIfDue starts a checkpoint of the shards if the log has grown large enough.
 func (s *storage) checkpointIfDue(shards []*shard.Handle, commandCount func() uint64) {
 	if l := s.settings.Load(); s.store != nil && s.store.CheckpointDue(l.GrowthPercent, l.MinBytes) {
 		s.startCheckpoint(shards, commandCount)
@@ -280,7 +284,7 @@ func (s *storage) checkpointIfDue(shards []*shard.Handle, commandCount func() ui
 }
 
 const (
-	// expireOutcomesAfter is by how many bytes the log grows between two calls of changelog.Log.ExpireOutcomes. It limits
+	// expireOutcomesAfter is how many bytes the log grows between two calls to changelog.Log.ExpireOutcomes. It limits
 	// the number of finished transactions that a restarted node has to remember.
 	expireOutcomesAfter = 4 << 20
 	// expiryCostFactor lengthens that interval to a multiple of what the last call wrote, which limits its overhead.
@@ -304,7 +308,8 @@ func (s *storage) expireOutcomes() {
 	})
 }
 
-// rewrite makes checkpoints of the shards, so that the log before them is not needed any more, unless that is under way.
+// startCheckpoint checkpoints the shards in the background, so that older log segments can be deleted. It returns false
+// if a checkpoint is already running.
 func (s *storage) startCheckpoint(shards []*shard.Handle, commandCount func() uint64) bool {
 	if s.store == nil {
 		return true
@@ -315,24 +320,24 @@ func (s *storage) startCheckpoint(shards []*shard.Handle, commandCount func() ui
 	s.wg.Go(func() {
 		defer s.rewriting.Store(false)
 		if err := s.store.Checkpoint(s.ctx, shards, commandCount); err != nil && s.ctx.Err() == nil && !errors.Is(err, persist.ErrRunning) {
-			s.logger.Error("checkpoints of the shards could not be made: the log on the disk goes on growing", "error", err)
+			s.logger.Error("checkpoint failed; the on-disk log keeps growing", "error", err)
 		}
 	})
 	return true
 }
 
-// status tells of the log on the disk.
+// status returns the state of the on-disk log.
 func (s *storage) status() (st session.LogStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.store != nil {
 		st = session.LogStatus{On: true, Full: s.store.Full(), Bytes: s.store.Bytes(), Stats: s.store.Stats()}
-		st.Running = s.rewriting.Load() // who has asked for it sees it from then on
+		st.Running = s.rewriting.Load() // true as soon as a checkpoint has been requested
 	}
 	return st
 }
 
-// stop ends checkpoints, before the shards end.
+// stop cancels checkpoints and waits for them. It must be called before the shards are stopped.
 func (s *storage) stop() {
 	if s.cancel != nil {
 		s.cancel()
@@ -340,11 +345,11 @@ func (s *storage) stop() {
 	s.wg.Wait()
 }
 
-// close ends the storage, after the shards.
+// close syncs and closes the on-disk log. It must be called after the shards have stopped.
 func (s *storage) close() {
 	if s.store != nil {
 		if err := s.durability.close(); err != nil {
-			s.logger.Error("the end of the log could not be written to the disk", "error", err)
+			s.logger.Error("cannot flush the log to disk on shutdown", "error", err)
 		}
 	}
 	if s.fs != nil {

@@ -6,10 +6,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Log returns the node's log, nil if there is none.
+// Log returns the node's log, or nil if it has none.
 func (g *Gateway) Log() *changelog.Log { return g.storage.log }
 
-// TakeCopy ends the copy that the node has of another process's shards.
+// PromoteReplica stops the node's replica of another incarnation and returns its state.
 func (g *Gateway) PromoteReplica(of topology.IncarnationID) (*replay.State, error) {
 	return g.storage.replication.Promote(of)
 }

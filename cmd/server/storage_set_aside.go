@@ -12,13 +12,14 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// A node whose shards were failed over or given up moves its data directory aside when it returns (storage.SetAside).
-// Troupe never reads it again, but it may be the last copy of keys that the cluster has lost.
+// A node whose shards were failed over or given up moves its data directory aside when it returns (see
+// storage.MoveAside). Troupe never reads that directory again, but it may hold the last copy of keys that the cluster
+// has lost.
 
 // maxSetAside is the number of such directories that a node keeps.
 const maxSetAside = 2
 
-// setAside is a data directory that was moved aside.
+// setAsideDirectory is a data directory that was moved aside.
 type setAsideDirectory struct {
 	path    string
 	created time.Time
@@ -70,6 +71,6 @@ func (s *storage) pruneSetAside(d *topology.Topology) {
 				s.logger.Warn("removed the oldest data directory that was set aside", "directory", old.path, "limit", maxSetAside)
 			}
 		}
-		s.pruning.Store(!waiting) // Directories are only set aside before the node serves, so the work is done for good.
+		s.pruning.Store(!waiting) // Directories are only set aside during startup, so no new ones can appear.
 	})
 }

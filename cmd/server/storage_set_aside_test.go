@@ -64,7 +64,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	defer nodes[0].Stop()
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
-	eventually(t, "replicas of the third node", func() bool {
+	eventually(t, "the third node to be replicated", func() bool {
 		st := status(t, clients[0])
 		return len(st.Moves) == 0 && st.Nodes[2].Shards == 4 && len(st.Nodes[2].InSync) > 0 && len(st.Voters) == 3 &&
 			st.Nodes[1].Shards == 4 && len(st.Nodes[1].InSync) > 0
@@ -82,7 +82,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	configs[2].Progress = output.add
 	nodes, _ = maxIdleChunks(t, configs[2:])
 	defer nodes[0].Stop()
-	eventually(t, "the removal of the old data", func() bool {
+	eventually(t, "the old data to be removed", func() bool {
 		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*"))
 		return len(left) == 0
 	})
@@ -103,12 +103,12 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 		}
 	}
 	nodes, _ := maxIdleChunks(t, configs)
-	eventually(t, "the removal of the oldest directories", func() bool {
+	eventually(t, "the oldest directories to be removed", func() bool {
 		_, err := os.Stat(aside(1))
 		return err != nil
 	})
 	nodes[0].Stop()
 	if left, _ := filepath.Glob(filepath.Join(dir, "data-set-aside-*")); !slices.Equal(left, []string{aside(2), aside(3)}) {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining directories: %v", left)
 	}
 }

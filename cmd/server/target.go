@@ -35,7 +35,8 @@ func (g *Gateway) Target() suggest.Target {
 	return g.Server.Target()
 }
 
-// completing returns a function that completes the suggested commands in a message before it calls say.
+// withTarget wraps notify so that suggested commands in each message include this node's address. It returns nil if
+// notify is nil.
 func (g *Gateway) withTarget(notify func(string)) func(string) {
 	if notify == nil {
 		return nil

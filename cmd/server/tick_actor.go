@@ -8,19 +8,19 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 )
 
-// beat is what the node does unasked, as a message.
+// tickMessage asks tickActor to run the node's periodic background work.
 type tickMessage struct{ now time.Time }
 
-// heart is the gateway's actor: a supervisor of its own restarts it, so that a
-// defect in one beat does not end those that follow.
+// tickActor runs the node's periodic background work. Its supervisor always restarts it, so a panic in one tick does
+// not stop later ticks.
 type tickActor struct {
 	gateway     *Gateway
 	ticks       int
-	fencedTicks int // beats since the node's lease has run out, 0: it has not
+	fencedTicks int // ticks since the lease expired; 0 while the node holds its lease
 }
 
-// giveUpAfter is how many beats after the end of its lease a node ends the connections of clients whose changes no partner
-// has confirmed. It is cut off, or the others are gone: nobody can tell what becomes of these changes.
+// fencedDisconnectTicks is how many ticks a fenced node waits before it disconnects clients whose writes no replica has
+// acknowledged. The node is partitioned or its peers are down, so the outcome of those writes is unknown.
 const fencedDisconnectTicks = int(2500 * time.Millisecond / tickInterval)
 
 // Receive implements actor.Actor.
@@ -38,14 +38,14 @@ func (h *tickActor) Receive(ctx actor.Context) {
 	}
 }
 
-// spawnHeart starts the gateway's actor and returns functions that send it a beat and that stop it. stop waits for the
-// beat that is running.
+// spawnTickActor starts the tickActor and returns functions that send it a tick and stop it. stop waits for a running
+// tick to finish.
 func (g *Gateway) spawnTickActor() (send func(tickMessage), stop func() error, err error) {
 	root := g.Node.System.Root
 	props := actor.PropsFromProducer(func() actor.Actor { return &tickActor{gateway: g} }, system.AlwaysRestart())
 	pid, err := root.SpawnNamed(props, "gateway")
 	if err != nil {
-		return nil, nil, fmt.Errorf("spawn gateway: %w", err)
+		return nil, nil, fmt.Errorf("spawn tick actor: %w", err)
 	}
 	return func(b tickMessage) { root.Send(pid, b) }, func() error { return root.StopFuture(pid).Wait() }, nil
 }

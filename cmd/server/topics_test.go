@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTopics: each topic of messages between nodes has a letter of its own.
+// TestTopicsAreUnique verifies that no two peer topics use the same byte.
 func TestTopicsAreUnique(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	for _, dir := range []string{"session", "pubsub", "conn", "settings", "tracking", "export", "importer"} {
@@ -22,7 +22,7 @@ func TestTopicsAreUnique(t *testing.T) {
 		}
 		for _, m := range topic.FindAllStringSubmatch(string(text), -1) {
 			if other := found[m[2]]; other != "" {
-				t.Errorf("%s and %s are both %s", m[1], other, m[2])
+				t.Errorf("%s and %s both use %s", m[1], other, m[2])
 			}
 			found[m[2]] = m[1]
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// speak opens a connection to a node that speaks RESP3.
+// dialRESP3 opens a RESP3 connection to a node.
 func dialRESP3(t *testing.T, g *server.Gateway) *respClient {
 	t.Helper()
 	w := dialRESP(t, g)
@@ -24,7 +24,7 @@ func dialRESP3(t *testing.T, g *server.Gateway) *respClient {
 	return w
 }
 
-// anywhere runs a test on one node and on three.
+// onOneAndThreeNodes runs a test on a single node and on a three-node cluster.
 func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
@@ -34,8 +34,8 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Gatew
 	}
 }
 
-// TestTracking: clients of any node are told of changes of keys on any node that they have read, once, behind the reply
-// of the command that makes them.
+// TestTracking verifies that a client on any node gets one invalidation when a key that it has read changes on any
+// node. For its own writes, the invalidation follows the reply.
 func TestTracking(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for i, g := range nodes {
@@ -47,7 +47,7 @@ func TestTracking(t *testing.T) {
 				w.do("GET "+key, "1")
 				expect(t, other, "OK", "SET", key, 2)
 				w.expect("invalidate " + key)
-				expect(t, other, "OK", "SET", key, 3) // it was not read again
+				expect(t, other, "OK", "SET", key, 3) // no invalidation, because the key was not read again
 				w.do("GET "+key, "3")
 				w.do("SET "+key+" 4", "+OK", "invalidate "+key)
 			}
@@ -60,7 +60,7 @@ func TestTracking(t *testing.T) {
 			expect(t, other, "OK", "SET", "{a}1", 1)
 			w.expect("invalidate {a}1")
 			k := append(keysOn(nodes, 2), "one", "more")
-			w.do(fmt.Sprint("EVAL \"return redis.call('set',KEYS[1],1)\" 2 ", k[1], " ", k[2]), "+OK") // has read nothing
+			w.do(fmt.Sprint("EVAL \"return redis.call('set',KEYS[1],1)\" 2 ", k[1], " ", k[2]), "+OK") // reads no keys
 			expect(t, other, "OK", "MSET", k[1], 2, k[2], 2)
 			w.do(fmt.Sprint("EVAL \"return redis.call('get',KEYS[1])\" 2 ", k[1], " ", k[2]), "2")
 			expect(t, other, "OK", "SET", k[2], 3)
@@ -76,7 +76,7 @@ func TestTracking(t *testing.T) {
 	})
 }
 
-// TestTrackingModes: prefixes, redirection to a client of another node, and who does not want to hear of its own changes.
+// TestTrackingModes covers BCAST prefixes, REDIRECT to a client on another node, and NOLOOP.
 func TestTrackingModes(t *testing.T) {
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		last := len(nodes) - 1
@@ -103,19 +103,19 @@ func TestTrackingModes(t *testing.T) {
 		}
 		w.do("GET x:1", "3")
 		wide.do("QUIT", "+OK")
-		until(t, "the other client is gone", func() bool { return do(t, other, "CLIENT", "LIST", "ID", id) == "" })
+		until(t, "the redirect target to disconnect", func() bool { return do(t, other, "CLIENT", "LIST", "ID", id) == "" })
 		expect(t, other, "OK", "SET", "x:1", 1)
 		w.expect("tracking-redir-broken :" + id)
 	})
 }
 
-// cacher keeps copies of what it reads, as CLIENT TRACKING says.
+// cachingClient caches the values that it reads, and obeys CLIENT TRACKING invalidations.
 type cachingClient struct {
 	*respClient
 	mu            sync.Mutex
 	cache         map[string]string
-	pending       chan string // keys whose values have been asked for, in their order
-	invalidations int         // invalidations
+	pending       chan string // keys of outstanding GETs, in order
+	invalidations int         // number of invalidations received
 }
 
 func newCachingClient(t *testing.T, g *server.Gateway, mode string) *cachingClient {
@@ -125,25 +125,25 @@ func newCachingClient(t *testing.T, g *server.Gateway, mode string) *cachingClie
 	return c
 }
 
-// listen takes replies and what has become out of date until the connection ends.
+// listen processes replies and invalidations until the connection closes.
 func (c *cachingClient) listen() {
 	for {
 		kind, err := c.in.Peek(1)
 		if err != nil {
 			return
 		}
-		push := kind[0] == '>' // before the next read overwrites it
+		push := kind[0] == '>' // check now, because the next read overwrites the buffer
 		text := c.readReply()
 		c.mu.Lock()
 		switch key, stale := strings.CutPrefix(text, "invalidate "); {
 		case !push && len(c.pending) == 0:
-			c.t.Errorf("a reply to nothing: %q", text)
+			c.t.Errorf("unsolicited reply %q", text)
 		case !push:
-			if key := <-c.pending; text[0] != '-' { // a node may not have been reachable
+			if key := <-c.pending; text[0] != '-' { // errors are expected while a node is unreachable
 				c.cache[key] = text
 			}
 		case !stale:
-			c.t.Errorf("told %q", text)
+			c.t.Errorf("unexpected push %q", text)
 		case key == "_":
 			clear(c.cache)
 			c.invalidations++
@@ -157,7 +157,7 @@ func (c *cachingClient) listen() {
 	}
 }
 
-// read asks for a key unless there is a copy.
+// read requests a key unless it is cached.
 func (c *cachingClient) read(key string) {
 	c.mu.Lock()
 	_, known := c.cache[key]
@@ -168,7 +168,7 @@ func (c *cachingClient) read(key string) {
 	}
 }
 
-// outdated returns a copy that differs from the data, "" if there is none.
+// outdated describes a cached value that differs from the server's, or returns "" if there is none.
 func (c *cachingClient) outdated(other *redis.Client) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,14 +178,14 @@ func (c *cachingClient) outdated(other *redis.Client) string {
 			now = "_"
 		}
 		if now != copied {
-			return fmt.Sprintf("%s is %q, and the copy %q", key, now, copied)
+			return fmt.Sprintf("%s is %q, but cached as %q", key, now, copied)
 		}
 	}
 	return ""
 }
 
-// TestCopiesEqualTheData: copies that clients of all nodes keep are as the data is, once nobody changes that any more:
-// whatever has changed it, wherever its shard has moved meanwhile, and which streams between nodes have broken.
+// TestClientCachesConverge verifies that client-side caches on all nodes match the data once writes stop, despite all
+// kinds of writes, shard moves and broken peer connections.
 func TestClientCachesConverge(t *testing.T) {
 	const keys = 300
 	s := newMoveRig(t, 3, 16)
@@ -199,7 +199,7 @@ func TestClientCachesConverge(t *testing.T) {
 			listening.Go(c.listen)
 			reading.Go(func() {
 				r := rand.New(rand.NewPCG(uint64(i), uint64(len(mode))))
-				for left := keys; left > 0; { // as many once the others have ended
+				for left := keys; left > 0; { // keep reading for a while after the writers have stopped
 					if c.read(fmt.Sprint("k", r.IntN(keys))); r.IntN(20) == 0 {
 						time.Sleep(time.Millisecond)
 					}
@@ -225,7 +225,7 @@ func TestClientCachesConverge(t *testing.T) {
 	reading.Wait()
 	s.settle()
 	for i, c := range caches {
-		until(t, "all copies are up to date", func() bool {
+		until(t, "all caches to be up to date", func() bool {
 			reason := c.outdated(s.clients[(i+1)%3])
 			if reason != "" {
 				time.Sleep(10 * time.Millisecond)
@@ -233,14 +233,14 @@ func TestClientCachesConverge(t *testing.T) {
 			return reason == ""
 		})
 		c.mu.Lock()
-		t.Logf("%d copies at the end, told %d times", len(c.cache), c.invalidations)
+		t.Logf("%d keys cached at the end, %d invalidations", len(c.cache), c.invalidations)
 		c.mu.Unlock()
 		c.Close()
 	}
 	listening.Wait()
 }
 
-// changeKeys changes keys in many ways.
+// changeKeys applies a random mix of writes.
 func changeKeys(c *redis.Client, seed uint64, keys int) {
 	ctx, r := context.Background(), rand.New(rand.NewPCG(seed, 1))
 	for n := range 500 {
@@ -274,8 +274,8 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 	}
 }
 
-// TestTrackingKeepsTheOrder: once a write is answered, clients of the same node hear of it before any later reply, and
-// those who follow prefixes hear of a transaction in one message, whichever nodes have the keys.
+// TestInvalidationOrder verifies that once a write is acknowledged, clients on the same node get its invalidation
+// before any later reply. BCAST clients get one message per transaction, on whichever nodes the keys are.
 func TestInvalidationOrder(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	w, wide := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
@@ -301,7 +301,7 @@ func TestInvalidationOrder(t *testing.T) {
 			}
 		}
 	}
-	if inOrder < rounds/2 || together < rounds/2 { // not where a shard is busy, or the machine stalls
-		t.Errorf("of %d: %d were told before the next reply, %d in one message", rounds, inOrder, together)
+	if inOrder < rounds/2 || together < rounds/2 { // best effort: a busy shard or a stalled machine can break the order
+		t.Errorf("of %d rounds, %d invalidations arrived before the next reply and %d in a single message", rounds, inOrder, together)
 	}
 }

@@ -14,30 +14,30 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// UsersConfig is the users that a node is started with. At most one of its fields is set.
+// UsersConfig holds the ACL users that a node starts with. At most one of its fields may be set.
 type UsersConfig struct {
-	File  string   // aclfile
-	Lines []string // each a name and its rules, as behind the directive user
+	File  string   // path of the aclfile
+	Lines []string // each line is a name followed by rules, as in the "user" directive
 }
 
 func (c *UsersConfig) isSet() bool { return c.File != "" || len(c.Lines) > 0 }
 
-// load replaces the users of a draft by these.
+// load replaces the users in d with the configured ones.
 func (c *UsersConfig) load(d *acl.Draft) error {
 	if c.File == "" {
 		return d.Load("--user", "user "+strings.Join(c.Lines, "\nuser "))
 	}
 	if len(c.Lines) > 0 {
-		return errors.New("--user and --aclfile do not go together: put all users into the file")
+		return errors.New("--user and --aclfile cannot be combined: define all users in the file")
 	}
 	text, err := os.ReadFile(c.File)
 	if err != nil {
-		return fmt.Errorf("--aclfile %s: %w; an empty file will do to begin with", c.File, errors.Unwrap(err))
+		return fmt.Errorf("--aclfile %s: %w; an empty file is enough to get started", c.File, errors.Unwrap(err))
 	}
 	return d.Load(c.File, string(text))
 }
 
-// start puts the users into force on a node that knows no cluster yet.
+// apply activates the configured users on a node that has not joined a cluster yet.
 func (c *UsersConfig) apply(srv *session.Server) error {
 	if !c.isSet() {
 		return nil
@@ -51,7 +51,7 @@ func (c *UsersConfig) apply(srv *session.Server) error {
 	})
 }
 
-// foundingUsers returns the settings that give a new cluster the node's users.
+// initialUserSettings returns the settings that seed a new cluster with this node's users.
 func initialUserSettings(srv *session.Server) []string {
 	if users := srv.Limits.Load().Users; users.Epoch > 0 {
 		return config.UserSettings(users.Stored)
@@ -59,11 +59,12 @@ func initialUserSettings(srv *session.Server) []string {
 	return nil
 }
 
-// usersWait is how long a node that starts waits for the catalog to take its users.
+// usersTimeout is how long a starting node waits for the catalog to store its users.
 const usersTimeout = 30 * time.Second
 
-// reconcile decides whose users hold once the node is a member. Its own do if the cluster has none, or no other member.
-// Otherwise the cluster's stay: an old file on one machine must not bring back a user that was deleted.
+// reconcile decides which users apply once the node is a member. The node's own users win if the cluster has no users
+// or no other members. Otherwise the cluster's users are kept, because an outdated file on one machine must not bring
+// back a deleted user.
 func (c *UsersConfig) reconcile(g *Gateway) error {
 	if !c.isSet() {
 		return nil
@@ -73,16 +74,15 @@ func (c *UsersConfig) reconcile(g *Gateway) error {
 		return err
 	}
 	if clusterUsers.Epoch > 0 && len(g.member.Topology().Members) > 1 {
-		g.log.Warn("this node was started with other users than its cluster has, and obeys the cluster's: " +
-			"ACL LIST shows them, ACL SAVE writes them to the aclfile, ACL LOAD replaces them by the file's")
+		g.log.Warn("configured ACL users differ from the cluster's and were ignored; use ACL LIST to view the cluster's users, ACL SAVE to write them to the aclfile, or ACL LOAD to replace them")
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), usersTimeout)
 	defer cancel()
 	if err := commands.ChangeUsers(ctx, g.Server, c.load); err != nil {
-		return fmt.Errorf("the cluster does not take the users of --user or --aclfile: %w", err)
+		return fmt.Errorf("store the users from --user or --aclfile in the cluster: %w", err)
 	}
-	g.log.Warn("the cluster has the users that this node was started with from now on")
+	g.log.Warn("replaced the cluster's ACL users with this node's configured users")
 	return nil
 }
 
@@ -91,14 +91,14 @@ func (m *member) SwapSettings(ctx context.Context, before, after []string) (bool
 	return m.Cluster.SwapSettings(ctx, before, after)
 }
 
-// users returns the users that are stored, and whether they differ from the last ones.
+// loadUsers parses the stored users and reports whether they differ from the current ones.
 func (a *settingsApplier) loadUsers(stored acl.Stored) (users *acl.Users, changed bool) {
 	if l := a.Server.Limits.Load(); l != nil && l.Users.Stored == stored {
 		return l.Users, false
 	}
 	users, err := acl.Read(a.Server.Table, stored)
 	if err != nil {
-		a.log.Error("this version cannot read some of the cluster's users: they may do nothing on this node", "error", err)
+		a.log.Error("cannot parse some ACL users; they are denied all commands on this node", "error", err)
 	}
 	return users, true
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// visitor is a connection whose replies are compared as text.
+// textClient is a connection whose replies are compared as text.
 type textClient struct {
 	*resp.Conn
 	t *testing.T
 }
 
-// visit connects to a node, and logs in if there are words for AUTH.
+// dialAs connects to a node, and authenticates if AUTH arguments are given.
 func dialAs(t *testing.T, g *server.Gateway, auth ...string) textClient {
 	t.Helper()
 	c, err := resp.Dial(g.Addr().String(), longTimeout)
@@ -46,7 +46,8 @@ func flat(v resp.Value) string {
 	return strings.TrimSpace(strings.Join(parts, " "))
 }
 
-// expect sends an inline command, or none, and looks for want in the next reply. The end of the connection is "closed".
+// expect sends an inline command, unless line is empty, and checks that the next reply contains want. A closed
+// connection counts as the reply "closed".
 func (v textClient) expect(line, want string) string {
 	v.t.Helper()
 	if line != "" {
@@ -89,12 +90,12 @@ func TestClusterWideUsers(t *testing.T) {
 	late, _ := maxIdleChunks(t, configs[2:])
 	t.Cleanup(late[0].Stop)
 	nodes = append(nodes, late[0])
-	first := dialAs(t, late[0]) // its file is out of date
+	first := dialAs(t, late[0]) // this node's aclfile is outdated
 	first.expect("GET app:1", "NOAUTH")
 	first.expect("AUTH old o", "WRONGPASS")
 	first.expect("AUTH app p", "OK")
 
-	for i := range 10 { // a change holds everywhere once it is answered
+	for i := range 10 { // a change is in effect on all nodes once it is acknowledged
 		admin.expect("ACL SETUSER app "+[]string{"-echo", "+echo"}[i%2], "OK")
 		first.expect("ECHO allowed", []string{"NOPERM", "allowed"}[i%2])
 	}
@@ -117,7 +118,7 @@ func TestClusterWideUsers(t *testing.T) {
 	dialAs(t, nodes[2], "app", "p")
 }
 
-// changesAtOnce: of changes to one user at all nodes at the same time, none is lost.
+// checkConcurrentACLChanges verifies that no update is lost when all nodes change the same user concurrently.
 func checkConcurrentACLChanges(t *testing.T, nodes []*server.Gateway) {
 	var all sync.WaitGroup
 	for n, g := range nodes {
@@ -134,8 +135,8 @@ func checkConcurrentACLChanges(t *testing.T, nodes []*server.Gateway) {
 	}
 }
 
-// scriptsObey: a script has its user's rules whether it runs at the client's node, at another one, or over several. It runs
-// once, and is logged once.
+// checkScriptACLs verifies that a script is subject to its user's rules whether it runs on the client's node, on
+// another node or across several. It must run once and be logged once.
 func checkScriptACLs(t *testing.T, nodes []*server.Gateway) {
 	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL LOG RESET", "OK")
@@ -179,7 +180,8 @@ func startStandalone(t *testing.T, cfg server.Config) *server.Gateway {
 	return g
 }
 
-// TestUsersOverARestart: the catalog on the disk has the users. A node that is alone goes by its configuration, as Redis does.
+// TestUsersSurviveRestart verifies that users persist in the on-disk catalog, and that a single node prefers its
+// configured users, as Redis does.
 func TestUsersSurviveRestart(t *testing.T) {
 	cfg := bootstrapConfigs(t, 1)[0]
 	cfg.Cluster.Dir = t.TempDir()
@@ -206,17 +208,17 @@ func TestACLFile(t *testing.T) {
 	}
 	cfg.Users.File = aclFile(t, "# a comment\nuser a on %R~* %W~* ~x (+get ~y)\r\n")
 	c := dialAs(t, startStandalone(t, cfg))
-	c.expect("PING", "NOAUTH") // a file without the default user does not open the node
+	c.expect("PING", "NOAUTH") // a file without the default user does not disable authentication
 	c.expect("AUTH secret", "OK")
 	before := c.expect("ACL LIST", "user a on %RW~* ~x resetchannels -@all (~y resetchannels -@all +get)")
 	c.expect("ACL SAVE", "OK")
 	c.expect(`ACL SETUSER odd "(~a) +get)"`, "OK")
-	c.expect("ACL SAVE", "could not be read again")
+	c.expect("ACL SAVE", "would not be loadable")
 	c.expect("ACL LOAD", "OK")
 	c.expect("ACL LIST", before)
 }
 
-// TestNoKeySlipsBy: redis-server 7.0.15 allows these, as its key specs overlook a key.
+// TestACLChecksAllKeys covers commands that redis-server 7.0.15 allows because its key specs miss a key.
 func TestACLChecksAllKeys(t *testing.T) {
 	cfg := standaloneConfig()
 	cfg.Users.Lines = []string{"app on nopass +@all ~[gs]*"}
@@ -250,7 +252,8 @@ func TestPasswordGuessingIsLimited(t *testing.T) {
 	dialAs(t, g, "secret")
 }
 
-// TestConsoleUsers: on the page a user sees only its own keys, also among hot keys and slow commands.
+// TestConsoleUsers verifies that a console user sees only the keys that its ACL allows, including among hot keys and
+// slow commands.
 func TestConsoleUsers(t *testing.T) {
 	g, base := startWithConsole(t, "secret")
 	admin := dialAs(t, g, "secret")
@@ -294,7 +297,7 @@ func TestConsoleUsers(t *testing.T) {
 	}
 }
 
-// TestConsoleHidesForeignKeys tries the commands that can name a key without having it as an argument.
+// TestConsoleHidesForeignKeys tries the commands that can reveal a key without taking it as an argument.
 func TestConsoleHidesForeignKeys(t *testing.T) {
 	g, base := startWithConsole(t, "secret")
 	admin := dialAs(t, g, "secret")

@@ -21,13 +21,13 @@ const (
 )
 
 // watchdog detects event loops and shards that make no progress. It posts a function to each of them and waits for it
-// to run, so commands pay nothing for it. It counts its own ticks instead of reading a clock, because the time in
-// which the whole process was paused or not scheduled says nothing about one loop.
+// to run, so it adds no cost to commands. It counts its own ticks instead of reading a clock, because time during which
+// the whole process was paused or not scheduled says nothing about an individual loop.
 type watchdog struct {
 	g      *Gateway
-	probes map[string]*probe // By the name of the loop or shard.
-	worst  string            // The name of the probe that has waited longest in this tick.
-	waited int               // For how many intervals it has waited.
+	probes map[string]*probe // keyed by the name of the loop or shard
+	worst  string            // name of the probe that has waited longest, as of this tick
+	waited int               // number of intervals that the worst probe has waited
 }
 
 // probe tracks the one outstanding function of a loop or shard.
@@ -92,10 +92,10 @@ func (w *watchdog) probe(name string, post eventloop.PostFunc) {
 	}
 }
 
-// publish makes the result of this tick known to /ready, the heartbeats and the log.
+// publish exposes the result of this tick to /ready, the heartbeats and the log.
 func (w *watchdog) publish() {
 	srv := w.g.Server
-	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // The settings accept only integers.
+	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // Config validation only accepts integers.
 	var stall cluster.Stall
 	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
 		stall = cluster.Stall{Description: fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited), TimedOut: timedOut}
@@ -105,7 +105,7 @@ func (w *watchdog) publish() {
 	switch log := w.g.log; {
 	case log == nil:
 	case stall.TimedOut && !before.TimedOut:
-		log.Error("node is stalled beyond stall-timeout, and fails over if it can", "blocked", w.worst, "seconds", w.waited)
+		log.Error("node stalled beyond stall-timeout; failing over if possible", "blocked", w.worst, "seconds", w.waited)
 	case stall.Description != "" && before.Description == "":
 		log.Warn("node is stalled and not ready", "blocked", w.worst, "seconds", w.waited)
 	case stall.Description == "" && before.Description != "":

@@ -33,7 +33,7 @@ func TestBlockedLoopFailsOver(t *testing.T) {
 	if text := c.awaitReady(blocked, http.StatusServiceUnavailable); !strings.Contains(text, "event loop 1") {
 		t.Errorf("/ready says %q", text)
 	}
-	eventually(t, "the stall in the status", func() bool { return c.finding(other, "node_stalled") != nil })
+	eventually(t, "the stall to appear in the status", func() bool { return c.finding(other, "node_stalled") != nil })
 	eventually(t, "the failover", func() bool {
 		st := status(t, c.clients[other])
 		return st.Node(leader).Shards == 0 && st.Leader != leader
@@ -44,7 +44,7 @@ func TestBlockedLoopFailsOver(t *testing.T) {
 	}
 }
 
-// TestSingleNodeRecoversFromStall blocks a shard of a node that has nobody to fail over to.
+// TestSingleNodeRecoversFromStall blocks a shard on a node that has no replica to fail over to.
 func TestSingleNodeRecoversFromStall(t *testing.T) {
 	t.Parallel()
 	c := startObserved(t, 1, 1)
@@ -55,7 +55,7 @@ func TestSingleNodeRecoversFromStall(t *testing.T) {
 	resume := sync.OnceFunc(func() { close(resumed) })
 	defer resume()
 	c.nodes[0].Node.Env.Shards[0].Send(shard.Func(func(*engine.Engine) { <-resumed }))
-	eventually(t, "the stall in the status", func() bool {
+	eventually(t, "the stall to appear in the status", func() bool {
 		f := c.finding(0, "node_stalled")
 		return f != nil && strings.Contains(f.Summary, "shard 0")
 	})

@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 )
 
-// A witness is a member with a vote in the catalog that keeps no keys. With it two other nodes are enough: either may die, and the
-// other one serves all keys. It answers clients as any gateway does, so they need not know what it is.
+// A witness is a member that votes in the catalog but stores no keys. It lets a cluster of two data nodes survive the
+// loss of either one. It serves clients like any other gateway, so they need not know that it is a witness.
 
-// errWitness: a witness has taken leave.
+// errWitness reports that a witness has finished shutting down and had nothing to hand off.
 var errWitness = errors.New("a witness has no keys")
 
-// bow ends a witness's part in the cluster. With a --dir it stays a member. There is nothing that could be lost, so it ends also if
-// nobody answers.
+// leaveAsWitness shuts down a witness. A witness with a --dir remains a member. It has no data to lose, so the shutdown
+// succeeds even if the cluster does not respond.
 func (s *shutdown) leaveAsWitness(parent context.Context, m *member) error {
 	ctx, cancel := context.WithTimeout(parent, switchoverTimeout)
 	defer cancel()
@@ -35,7 +35,8 @@ func (s *shutdown) leaveAsWitness(parent context.Context, m *member) error {
 	return errWitness
 }
 
-// Frailty says, where a cluster has two nodes and no witness, what that means and what to do; else "".
+// QuorumWarning returns a warning, with a suggested action, if the cluster has exactly two nodes and no witness.
+// Otherwise it returns "".
 func (g *Gateway) QuorumWarning() string {
 	if g.member == nil {
 		return ""
@@ -44,20 +45,19 @@ func (g *Gateway) QuorumWarning() string {
 	if len(d.Members) != 2 || cluster.HasWitness(d) {
 		return ""
 	}
-	needed := "one of them"
+	needed := "either node"
 	if len(d.Voters) == 1 && d.Member(d.Voters[0]) != nil {
 		needed = d.Member(d.Voters[0]).Name
 	}
-	until := "it is back"
+	until := "the failed node returns"
 	if slices.ContainsFunc(d.Members, func(m topology.Member) bool { return m.DiskID == 0 && slices.Contains(d.Voters, m.Number) }) {
-		until = "you say `troupe cluster recover`" // its vote ends with its process
+		until = "you run `troupe cluster recover`" // a voter without a disk loses its vote on exit
 	}
 	witness := g.member.joinCommand + " --witness"
-	return g.Target().Complete(fmt.Sprintf("Two nodes cannot do without each other: if %s dies, the other one serves no keys until %s; "+
-		"start a third node, or a witness with `%s`.", needed, until, witness))
+	return g.Target().Complete(fmt.Sprintf("A two-node cluster can lose quorum: if %s fails, all keys are unavailable until %s. Add a third node, or start a witness with `%s`.", needed, until, witness))
 }
 
-// witnesses tells whether this node is one.
+// isWitness reports whether this node is a witness.
 func isWitness(d *topology.Topology) bool {
 	me := d.LocalMember()
 	return me != nil && me.Witness

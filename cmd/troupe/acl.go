@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 )
 
-// settingFlag is a flag that gives the setting of its name its first value.
+// settingFlag is a flag that sets the initial value of the setting with the same name.
 type settingFlag struct {
 	cfg  *server.Config
 	name string
@@ -28,7 +28,7 @@ func (s settingFlag) Set(text string) error {
 	return nil
 }
 
-// addSettings adds flags for settings under a heading. pairs are of name and help.
+// addSettings adds flags for settings under a help heading. pairs alternates between names and help texts.
 func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
@@ -36,19 +36,17 @@ func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...
 	}
 }
 
-// noVariable marks a flag that has no environment variable.
+// noEnvAnnotation marks a flag that has no environment variable.
 const noEnvAnnotation = "no-variable"
 
-// addUserFlags adds the flags that say who may do what.
+// addUserFlags adds the ACL and authentication flags.
 func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
-	f.StringVar(&cfg.Users.File, "aclfile", "", "`file` with users, for ACL LOAD and ACL SAVE too\n"+
-		"a node that joins others who have users obeys theirs")
-	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "a user's name and `rules`, in place of --aclfile\n"+
-		"such as 'app on >password ~app:* +@all'; once for each user. It has no environment variable")
-	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is as whom the other commands log in
+	f.StringVar(&cfg.Users.File, "aclfile", "", "ACL `file`, also used by ACL LOAD and ACL SAVE\na node that joins a cluster with existing users adopts those instead")
+	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "user name and ACL `rules`, instead of --aclfile\nfor example 'app on >password ~app:* +@all'. Repeat for each user. This flag has no environment variable")
+	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
 	setSection(f, "Users", "aclfile", "user")
 	addSettings(f, cfg, "Users",
-		"acl-pubsub-default", "`which` channels a new user has: allchannels or resetchannels (resetchannels)",
-		"acllog-max-len", "`number` of entries that each node keeps for ACL LOG (128)",
-		"auth-max-failures", "`number` of different wrong passwords that an address may try in a minute; 0: any (30)")
+		"acl-pubsub-default", "default channel `permission` of new users: allchannels or resetchannels (resetchannels)",
+		"acllog-max-len", "maximum `number` of ACL LOG entries per node (128)",
+		"auth-max-failures", "maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (30)")
 }

@@ -19,17 +19,15 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// backupAgain is after what time a backup of --every is tried again that has failed, if the next is not due before.
+// backupRetryDelay is the delay before a failed periodic backup is retried, unless the next one is due sooner.
 const backupRetryDelay = 30 * time.Second
 
 func backupCommand() *cobra.Command {
 	node, b := &nodeClient{}, backupRun{}
 	cmd := &cobra.Command{
-		Use:   "backup DIR",
-		Short: "Save the keys of the whole cluster, as they are at one moment",
-		Long: "Adds a backup to the folder DIR on this machine, while the cluster serves: all keys and functions of all nodes as they " +
-			"were at one moment, in one RDB file that a redis-server reads too. DIR/index.json lists the backups. " +
-			"Users and settings are not saved.\n\nThe node that is asked needs room for twice the data in its own folder meanwhile.",
+		Use:     "backup DIR",
+		Short:   "Take a point-in-time backup of the whole cluster",
+		Long:    "Adds a backup to the local directory DIR while the cluster stays online. The backup is a single RDB file, readable by redis-server, with the keys and functions of all nodes at one point in time. DIR/index.json lists the backups. Users and settings are not included.\n\nDuring the backup, the node that you connect to needs free disk space for twice the size of the data.",
 		Example: "  troupe backup /backups\n  troupe backup /backups --every 1h --keep 24",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -41,19 +39,19 @@ func backupCommand() *cobra.Command {
 			}
 			b.importRun, b.dir = newImportRun(c, node), args[0]
 			if b.store, err = backup.Open(b.dir); err != nil {
-				return fmt.Errorf("%w: name another folder", err)
+				return fmt.Errorf("%w; choose another directory", err)
 			}
 			defer b.store.Close()
 			return b.run()
 		},
 	}
-	cmd.Flags().DurationVar(&b.every, "every", 0, "go on, with this `time` from one backup to the next, such as 15m")
-	cmd.Flags().IntVar(&b.keep, "keep", 0, "`number` of backups that stay in DIR, the newest; without it all stay")
+	cmd.Flags().DurationVar(&b.every, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
+	cmd.Flags().IntVar(&b.keep, "keep", 0, "keep only this `number` of the newest backups in DIR; by default all are kept")
 	node.addFlags(cmd.Flags())
 	return cmd
 }
 
-// backups is a run of `troupe backup`.
+// backupRun holds the state of `troupe backup`.
 type backupRun struct {
 	*importRun
 	dir   string
@@ -62,7 +60,8 @@ type backupRun struct {
 	keep  int
 }
 
-// run makes backups. Only a failure of the first one ends it: that may be a wrong flag.
+// run takes one backup, or periodic ones with --every. Only a failure of the first backup is fatal, because that
+// usually indicates a wrong flag.
 func (b *backupRun) run() error {
 	if err := b.backUpOnce(); err != nil || b.every == 0 {
 		return err
@@ -76,12 +75,12 @@ func (b *backupRun) run() error {
 		err := b.backUpOnce()
 		if next = b.began.Add(b.every); err != nil && b.ctx.Err() == nil {
 			next = time.Now().Add(min(b.every, backupRetryDelay))
-			b.printf("This backup has FAILED, and is tried again at %s: %v", next.Format(time.TimeOnly), err)
+			b.printf("Backup FAILED, retrying at %s: %v", next.Format(time.TimeOnly), err)
 		}
 	}
 }
 
-// one makes a backup.
+// backUpOnce takes one backup, and prunes old ones if --keep is set.
 func (b *backupRun) backUpOnce() error {
 	defer b.node.close()
 	defer b.clearProgress()
@@ -99,10 +98,10 @@ func (b *backupRun) backUpOnce() error {
 		return err
 	}
 	file, size, err := conn.Snapshot(replyTimeout, func() {
-		b.progress(fmt.Sprintf("The cluster has been copying %s for %s.", formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
+		b.progress(fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
 	})
 	if err != nil {
-		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w: try again when `troupe cluster status` says that all shards are served, and none moves", err))
+		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving", err))
 	}
 	e, err := b.store.Add(st.Name, b.began, io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
 	if err != nil {
@@ -115,7 +114,7 @@ func (b *backupRun) backUpOnce() error {
 	return nil
 }
 
-// allKeys returns how many keys the nodes have reported, or session.Unknown.
+// totalKeys returns the number of keys that the nodes have reported, or session.Unknown.
 func totalKeys(st *session.ClusterStatus) (keys int64) {
 	for i := range st.Nodes {
 		if st.Nodes[i].Keys == session.Unknown {
@@ -126,7 +125,7 @@ func totalKeys(st *session.ClusterStatus) (keys int64) {
 	return keys
 }
 
-// download shows how much of a file has come.
+// downloadProgress is a writer that reports how much of a file has been received.
 type downloadProgress struct {
 	show       func(string)
 	began      time.Time
@@ -135,17 +134,16 @@ type downloadProgress struct {
 
 func (d *downloadProgress) Write(b []byte) (int, error) {
 	d.done += int64(len(b))
-	d.show(fmt.Sprintf("Saved %d %%.%s", 100*d.done/d.size, timeLeft(d.began, d.done, d.size)))
+	d.show(fmt.Sprintf("Saved %d%%.%s", 100*d.done/d.size, timeLeft(d.began, d.done, d.size)))
 	return len(b), nil
 }
 
 func restoreCommand() *cobra.Command {
 	node := &nodeClient{}
 	cmd := &cobra.Command{
-		Use:   "restore DIR",
-		Short: "Load a backup into a cluster that has no keys",
-		Long: "Loads the newest backup in the folder DIR into a cluster of any number of nodes; for an earlier one name its file. " +
-			"It refuses a cluster that has keys, and a file that is not as it was written.",
+		Use:     "restore DIR",
+		Short:   "Restore a backup into an empty cluster",
+		Long:    "Restores the newest backup in the directory DIR into a cluster of any size. To restore an earlier backup, pass its file instead. The cluster must be empty, and the file must match its recorded checksum.",
 		Example: "  troupe restore /backups",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -169,28 +167,28 @@ func restore(m *importRun, path string) error {
 	}
 	all, err := backup.List(dir)
 	if all = slices.DeleteFunc(all, func(e backup.Entry) bool { return name != "" && e.File != name }); len(all) == 0 {
-		return cmp.Or(err, fmt.Errorf("%s is nothing that `troupe backup` has made: `troupe import FILE` loads any RDB file", path))
+		return cmp.Or(err, fmt.Errorf("%s is not a backup created by `troupe backup`; use `troupe import FILE` to load any other RDB file", path))
 	}
 	e := all[len(all)-1]
-	m.printf("The backup of %s has %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
+	m.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
 	if err := e.Verify(dir); err != nil {
-		return fmt.Errorf("%w: name the file of an earlier backup", err)
+		return fmt.Errorf("%w; pass the file of an earlier backup instead", err)
 	}
 	path = filepath.Join(dir, e.File)
 	return m.fromFiles([]string{path}, func() error {
 		if has, err := hasKeys(m.node); err != nil || !has {
 			return err
 		}
-		return fmt.Errorf("the cluster has keys, so nothing was restored: `troupe import %s` replaces them", suggest.Quote(path))
+		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace its keys, run `troupe import %s`", suggest.Quote(path))
 	})
 }
 
-// hasKeys tells whether any node may have keys.
+// hasKeys reports whether any node may hold keys.
 func hasKeys(node *nodeClient) (bool, error) {
 	text, err := node.call("INFO", "keyspace", "cluster")
 	if has := strings.Contains(text, ":keys="); has || !strings.Contains(text, "cluster_enabled:1") {
 		return has, err
 	}
-	st, err := node.status() // at this port INFO counts the node's own only
+	st, err := node.status() // on a cluster-mode port, INFO counts only the node's own keys
 	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err
 }

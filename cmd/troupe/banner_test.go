@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestGreeting: a node says where it listens in the words that it was given, and how each
-// kind of client finds it.
+// The banner shows the bind address as it was given, and how each kind of client connects.
 func TestBanner(t *testing.T) {
 	ports := []string{strconv.Itoa(consecutivePorts(t, 1)), strconv.Itoa(consecutivePorts(t, 1))}
 	ctx, stop := context.WithCancel(t.Context())
@@ -16,9 +15,9 @@ func TestBanner(t *testing.T) {
 	go func() {
 		ended <- runCommandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port", ports[1])
 	}()
-	out.await(t, "Troupe listens on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
+	out.await(t, "Troupe is listening on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
 	out.await(t, "redis-cli -h 127.0.0.1 -p "+ports[0]+"\n")
-	out.await(t, "port "+ports[1]+" for clients that are made for a Redis Cluster\n")
+	out.await(t, "port "+ports[1]+" for cluster-mode clients\n")
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)

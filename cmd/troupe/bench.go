@@ -23,17 +23,8 @@ func benchCommand() *cobra.Command {
 	var addrs []string
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure a server or a cluster, beside Redis if asked",
-		Long: "Puts load on the server at --host and --port, or on the several at --addrs that\n" +
-			"together are one store (Troupe, Redis, or any that speaks RESP), and reports\n" +
-			"throughput, latencies, CPU per command and memory, summed over all servers of a\n" +
-			"cluster. It takes a minute or two, and says how long.\n\n" +
-			"With --peer a redis-server is started on this machine and measured in turns with\n" +
-			"it; --peer cluster starts a Redis Cluster of three, --peer troupe=PATH another\n" +
-			"binary of Troupe; several are given with commas. With --watch-latency a steady\n" +
-			"load tells latencies and errors of each second instead, for watching a cluster\n" +
-			"while it changes.\n\n" +
-			"The server must be empty: the run writes keys, and deletes them at its end.",
+		Short: "Benchmark a server or cluster, optionally against Redis",
+		Long:  "Benchmarks the server at --host and --port, or the cluster at --addrs. The target\ncan be Troupe, Redis or any other RESP server. The report shows throughput,\nlatency, CPU per command and memory, summed across all servers of a cluster.\nA default run takes a minute or two and shows the time remaining.\n\n--peer starts a redis-server on this machine and benchmarks it in alternating\nrounds with the target. --peer cluster starts a three-node Redis Cluster, and\n--peer troupe=PATH starts another Troupe binary. Separate several peers with commas.\n\n--watch-latency instead sends a steady load and prints latency and errors every\nsecond, for observing a cluster during a failover or a rebalance.\n\nThe server must be empty. The benchmark writes keys and deletes them at the end.",
 		Example: "  troupe bench --port 6379 --peer\n" +
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 3 --peer redis,cluster --workloads GET,MGET\n" +
@@ -59,7 +50,7 @@ func benchCommand() *cobra.Command {
 	f.SortFlags = false
 	f.StringVar(&host, "host", host, "`address` of the server under test")
 	f.IntVar(&port, "port", port, "its `port`")
-	f.StringSliceVar(&addrs, "addrs", nil, "instead of --host and --port: several `addresses`, as host:port,…\nclients are spread evenly over them")
+	f.StringSliceVar(&addrs, "addrs", nil, "comma-separated host:port `addresses`, instead of --host and --port\nclients are spread evenly across them")
 	serverFlags(f, &cfg)
 	peerFlags(f, &cfg)
 	loadFlags(f, &cfg)
@@ -69,17 +60,17 @@ func benchCommand() *cobra.Command {
 	return cmd
 }
 
-// watchDuration is how long --watch-latency lasts when --duration is not given.
+// watchDuration is the default --duration for --watch-latency.
 const watchDuration = 30 * time.Second
 
-// benchTarget settles what is measured.
+// resolveBenchTarget sets the benchmark's target from --target-cluster, --addrs, or --host and --port.
 func resolveBenchTarget(cfg *load.Config, addrs []string, addr string) error {
 	if err := configureLaunch(cfg); err != nil {
 		return err
 	}
 	switch {
 	case cfg.TargetNodes != 0 && len(addrs) > 0:
-		return errors.New("--target-cluster starts what is measured: leave out --addrs")
+		return errors.New("--target-cluster cannot be combined with --addrs")
 	case cfg.TargetNodes != 0:
 		cfg.Addrs = nil
 	case len(addrs) > 0:
@@ -90,12 +81,12 @@ func resolveBenchTarget(cfg *load.Config, addrs []string, addr string) error {
 	return nil
 }
 
-// nodeLaunch is how --target-cluster starts nodes of this very program, and --peer
-// troupe=PATH those of another.
+// configureLaunch sets how nodes are started: from this executable for --target-cluster, and from another binary for
+// --peer troupe=PATH.
 func configureLaunch(cfg *load.Config) error {
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("this program does not find itself: %w", err)
+		return fmt.Errorf("cannot locate this executable: %w", err)
 	}
 	cfg.Launch = target.Launch{
 		Program: program,
@@ -105,21 +96,20 @@ func configureLaunch(cfg *load.Config) error {
 	return nil
 }
 
-// peerArgs takes the names in `--peer cluster` and `--peer redis,cluster`: as
-// --peer may stand alone, its parser leaves a word that follows to the arguments.
+// parsePeerArgs handles `--peer cluster` and `--peer redis,cluster`. The value of --peer is optional, so the flag
+// parser treats the word after it as a positional argument.
 func parsePeerArgs(f *pflag.FlagSet, cfg *load.Config, args []string) error {
 	if len(args) == 1 && f.Changed("peer") && slices.Equal(cfg.Peers, []string{load.PeerRedis}) {
 		cfg.Peers = strings.Split(args[0], ",")
 		args = nil
 	}
 	if len(args) > 0 {
-		return fmt.Errorf("%q is no flag of bench: see troupe bench --help", args[0])
+		return fmt.Errorf("unexpected argument %q; see troupe bench --help", args[0])
 	}
 	return nil
 }
 
-// peerList is the value of --peer. It also takes the words of the switch that
-// --peer once was.
+// peerList is the value of --peer. It also accepts true and false, like a boolean flag.
 type peerList struct{ names *[]string }
 
 func (p peerList) String() string { return strings.Join(*p.names, ",") }
@@ -138,67 +128,67 @@ func (p peerList) Set(text string) error {
 }
 
 func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.StringVar(&cfg.Username, "user", cfg.Username, "`name` of the user to log in as")
-	f.StringVar(&cfg.Password, "pass", cfg.Password, "`password` to log in with")
+	f.StringVar(&cfg.Username, "user", cfg.Username, "user `name` to authenticate as")
+	f.StringVar(&cfg.Password, "pass", cfg.Password, "`password` to authenticate with")
 	addAskPass(f)
-	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes, "start a cluster of `n` nodes of this program instead, and stop it at the end")
-	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID, "process `id` of the server; without it the server is asked")
-	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data of the server before each workload")
-	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "leave the keys of the run at the server")
-	setSection(f, "What is measured", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
+	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes, "start a temporary cluster of `n` Troupe nodes and benchmark that")
+	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID, "process `id` of the server; by default it is taken from INFO")
+	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
+	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
+	setSection(f, "Target", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.Var(peerList{&cfg.Peers}, "peer", "`servers` to measure in turns with it: redis (if none is named), cluster, troupe=PATH, or several with commas")
+	f.Var(peerList{&cfg.Peers}, "peer", "comma-separated `servers` to compare with: redis (the default), cluster or troupe=PATH")
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
-	f.StringVar(&cfg.PeerServer, "peer-server", cfg.PeerServer, "the redis-server `program`")
-	setSection(f, "What it is compared with", "peer", "peer-server")
+	f.StringVar(&cfg.PeerServer, "peer-server", cfg.PeerServer, "`path` of the redis-server binary")
+	setSection(f, "Comparison", "peer", "peer-server")
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads, fmt.Sprintf("`names` of workloads: all (to EVAL), types (HGET to BITOP), or any of %s", strings.Join(load.Workloads(), ", ")))
+	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads, fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), or any of %s", strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
-		"run a `command` of your own instead, such as 'GETRANGE key:%s 0 9': each time with the number of another key; may be given several times", workload.KeyPlaceholder))
-	f.IntSliceVar(&cfg.Pipelines, "pipelines", cfg.Pipelines, "requests sent before replies are read")
+		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key number; can be repeated", workload.KeyPlaceholder))
+	f.IntSliceVar(&cfg.Pipelines, "pipelines", cfg.Pipelines, "pipeline depths: requests sent before replies are read")
 	f.IntVar(&cfg.Clients, "clients", cfg.Clients, "connections")
-	f.IntVar(&cfg.Keys, "keys", cfg.Keys, "different keys, fields or members")
-	f.IntVar(&cfg.Collections, "collections", cfg.Collections, "lists, hashes and sets that share them")
-	f.IntVar(&cfg.ValueSize, "value-size", cfg.ValueSize, "bytes of a value")
-	f.Float64Var(&cfg.Skew, "skew", cfg.Skew, "zipf exponent of the keys; 0 is uniform")
-	f.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "seed of keys and values")
-	f.BoolVar(&cfg.SlotAware, "slot-aware", cfg.SlotAware, "send each command of one key to the owner of its slot, those of several keys to any node")
-	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags, "give all keys of a request one hash tag, as a Redis Cluster wants it")
-	f.StringVar(&cfg.Driver, "driver", cfg.Driver, "`what` makes the load: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
-	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "event loops of the built-in driver")
-	f.StringVar(&cfg.RedisBenchmark, "redis-benchmark", cfg.RedisBenchmark, "the redis-benchmark `program`")
-	setSection(f, "The load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew", "seed", "slot-aware",
+	f.IntVar(&cfg.Keys, "keys", cfg.Keys, "number of distinct keys, fields or members")
+	f.IntVar(&cfg.Collections, "collections", cfg.Collections, "number of lists, hashes and sets that the elements are spread across")
+	f.IntVar(&cfg.ValueSize, "value-size", cfg.ValueSize, "value size in bytes")
+	f.Float64Var(&cfg.Skew, "skew", cfg.Skew, "Zipf exponent of the key distribution; 0 is uniform")
+	f.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for keys and values")
+	f.BoolVar(&cfg.SlotAware, "slot-aware", cfg.SlotAware, "send each single-key command to the primary of its slot, and multi-key commands to any node")
+	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags, "give all keys of a request the same hash tag, as Redis Cluster requires")
+	f.StringVar(&cfg.Driver, "driver", cfg.Driver, "load `generator`: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
+	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops in the built-in driver")
+	f.StringVar(&cfg.RedisBenchmark, "redis-benchmark", cfg.RedisBenchmark, "`path` of the redis-benchmark binary")
+	setSection(f, "Load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew", "seed", "slot-aware",
 		"hash-tags", "driver", "threads", "redis-benchmark")
 }
 
 func roundFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.DurationVar(&cfg.Duration, "duration", cfg.Duration, "length of a round")
-	f.IntVar(&cfg.Requests, "requests", cfg.Requests, "requests a round; 0: --duration ends it")
-	f.IntVar(&cfg.Rounds, "rounds", cfg.Rounds, "measured rounds of each workload and pipeline")
-	f.IntVar(&cfg.Warmup, "warmup", cfg.Warmup, "rounds before them that are not measured")
+	f.IntVar(&cfg.Requests, "requests", cfg.Requests, "requests per round; 0 runs each round for --duration")
+	f.IntVar(&cfg.Rounds, "rounds", cfg.Rounds, "measured rounds per workload and pipeline depth")
+	f.IntVar(&cfg.Warmup, "warmup", cfg.Warmup, "unmeasured warm-up rounds")
 	setSection(f, "Rounds", "duration", "requests", "rounds", "warmup")
 }
 
 func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.WatchLatency, "watch-latency", cfg.WatchLatency, fmt.Sprintf(
-		"keep a steady load up for --duration (%v) and tell each second's latencies and errors; GET and SET, unless --workloads says", watchDuration))
-	f.IntVar(&cfg.Rate, "rate", cfg.Rate, "requests a second that it sends, however slow the answers; 0: as many as are answered")
-	setSection(f, "A cluster while it changes", "watch-latency", "rate")
+		"send a steady load for --duration (%v) and print latency and errors every second; uses GET and SET unless --workloads is set", watchDuration))
+	f.IntVar(&cfg.Rate, "rate", cfg.Rate, "target requests per second for --watch-latency; 0 is unthrottled")
+	setSection(f, "Steady load", "watch-latency", "rate")
 
-	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "`file` for a chart, .svg or .html")
-	f.StringVar(&cfg.Out, "out", cfg.Out, "`file` for the figures, JSON")
+	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "write a chart to this .svg or .html `file`")
+	f.StringVar(&cfg.Out, "out", cfg.Out, "write the results to this JSON `file`")
 	setSection(f, "Reports", "chart", "out")
 }
 
 func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.IntVar(&cfg.FillKeys, "fill-keys", cfg.FillKeys, "keys of fill")
-	f.IntVar(&cfg.FillValueSize, "fill-value-size", cfg.FillValueSize, "bytes of each value")
-	f.IntVar(&cfg.IdleClients, "idle-clients", cfg.IdleClients, "connections of idle")
-	f.DurationVar(&cfg.IdleDuration, "idle-duration", cfg.IdleDuration, "how long it watches them")
-	f.DurationVar(&cfg.Settle, "settle", cfg.Settle, "how long a server may tidy up before its memory is read")
-	setSection(f, "The workloads fill and idle, which measure memory", "fill-keys", "fill-value-size", "idle-clients", "idle-duration", "settle")
+	f.IntVar(&cfg.FillKeys, "fill-keys", cfg.FillKeys, "number of keys that fill writes")
+	f.IntVar(&cfg.FillValueSize, "fill-value-size", cfg.FillValueSize, "size of their values in bytes")
+	f.IntVar(&cfg.IdleClients, "idle-clients", cfg.IdleClients, "number of connections that idle opens")
+	f.DurationVar(&cfg.IdleDuration, "idle-duration", cfg.IdleDuration, "how long idle measures CPU usage")
+	f.DurationVar(&cfg.Settle, "settle", cfg.Settle, "how long to let memory usage settle before reading it")
+	setSection(f, "Memory workloads (fill and idle)", "fill-keys", "fill-value-size", "idle-clients", "idle-duration", "settle")
 }

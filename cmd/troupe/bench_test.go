@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/bench/load"
 )
 
-// parsePeers parses a command line as bench does, up to its peers.
+// parsePeers parses a bench command line and returns its peers.
 func parsePeers(line string) ([]string, error) {
 	cfg := load.DefaultConfig()
 	f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
@@ -43,7 +43,7 @@ func TestPeerFlagSyntax(t *testing.T) {
 	}
 	for _, line := range []string{"cluster", "--peer=redis cluster frob", "--peer redis cluster", "--peer=cluster redis", "--port 7 frob"} {
 		if got, err := parsePeers(line); err == nil {
-			t.Errorf("%q was taken as %q", line, got)
+			t.Errorf("%q was accepted as %q", line, got)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestResolveBenchTarget(t *testing.T) {
 	}
 	cfg.TargetNodes = 3
 	if err := resolveBenchTarget(&cfg, []string{"a:1"}, "h:1"); err == nil {
-		t.Error("both started and named")
+		t.Error("--target-cluster was accepted together with --addrs")
 	}
 	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || cfg.Addrs != nil || cfg.Launch.Program == "" {
 		t.Errorf("%+v %v", cfg, err)

@@ -20,20 +20,20 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-const certHelp = `Makes all that an encrypted cluster needs: a folder for each HOST, which a node takes with --tls-dir, and
-one for clients. A HOST is the address or name at which a node is reached, or several with commas; a node
-that is advertised by name needs its address too. Without a HOST it is this machine.
+const certHelp = `Creates everything that an encrypted cluster needs: a directory for each HOST, which you pass to that node with
+--tls-dir, and a directory for clients. A HOST is the IP address or DNS name of a node, or a comma-separated list
+of them. A node that is advertised by name also needs its IP address. The default is this machine.
 
     troupe cert 10.0.0.1 10.0.0.2 db3.example.com,10.0.0.3
 
-The first run also makes the cluster secret, which only nodes get, and two authorities: one for nodes and
-one for clients, so that no client can pass for a node. Later runs use them, to add nodes or clients, or
-to renew certificates, which last two years. A running node takes new certificates at once.`
+The first run also creates the cluster secret, which only nodes receive, and two certificate authorities: one for
+nodes and one for clients, so that a client cannot impersonate a node. Later runs reuse them to add nodes or clients
+and to renew certificates, which are valid for two years. A running node reloads changed certificates automatically.`
 
-// The files in a folder that `troupe cert` makes.
+// Names of the files in a directory created by `troupe cert`.
 const (
-	caFile       = "ca.pem"         // the authority of nodes
-	clientCAFile = "clients-ca.pem" // that of clients
+	caFile       = "ca.pem"         // the CA for nodes
+	clientCAFile = "clients-ca.pem" // the CA for clients
 	certFile     = "cert.pem"
 	keyFile      = "key.pem"
 
@@ -46,7 +46,7 @@ func certCommand() *cobra.Command {
 	var clients []string
 	cmd := &cobra.Command{
 		Use:   "cert [HOST]...",
-		Short: "Make certificates and keys for an encrypted cluster",
+		Short: "Create certificates and keys for an encrypted cluster",
 		Long:  certHelp,
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, hosts []string) error {
@@ -59,24 +59,24 @@ func certCommand() *cobra.Command {
 			return makeCerts(c.OutOrStdout(), out, hosts, clients)
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "troupe-tls", "`folder` for all of it")
-	cmd.Flags().StringSliceVar(&clients, "client", nil, "`names` of clients to make folders for, with commas; the first run makes one called "+defaultClientName)
+	cmd.Flags().StringVar(&out, "out", "troupe-tls", "output `directory`")
+	cmd.Flags().StringSliceVar(&clients, "client", nil, "comma-separated `names` of clients to create certificates for; by default the first run creates one named "+defaultClientName)
 	return cmd
 }
 
 var hostName = regexp.MustCompile(`^(\*\.)?\w[\w.-]*$`)
 
-// checkNames refuses names that cannot be in a certificate, or whose folder would be another's.
+// checkNames rejects names that are invalid in a certificate or whose directories would collide.
 func checkNames(out string, hosts, clients []string) error {
 	for name := range strings.SplitSeq(strings.Join(slices.Concat(hosts, clients), ","), ",") {
 		if net.ParseIP(name) == nil && !hostName.MatchString(name) || name == authorityDir {
-			return fmt.Errorf("%s: give an address or a name, without a port", terminal.Quote(name))
+			return fmt.Errorf("%s: expected an IP address or a name, without a port", terminal.Quote(name))
 		}
 	}
 	for _, name := range clients {
 		_, err := os.Stat(filepath.Join(out, name, auth.FileName))
 		if err == nil || slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
-			return fmt.Errorf("--client %s: that is the name of a node's folder: give another one", name)
+			return fmt.Errorf("--client %s: a node's directory already has this name; choose another", name)
 		}
 	}
 	return nil
@@ -113,13 +113,13 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	return nil
 }
 
-// authority is the secrets of a cluster.
+// authority holds a cluster's certificate authorities and its cluster secret.
 type authority struct {
 	nodes, clients transport.KeyPair
 	secret         []byte
 }
 
-// openAuthority reads the authority in out, or makes it.
+// openAuthority loads the authority from out, or creates it if create is set.
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
@@ -134,7 +134,7 @@ func openAuthority(out string, create bool) (a authority, err error) {
 		return a, err
 	}
 	if earlier, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(earlier) > 0 {
-		return a, fmt.Errorf("%s is missing: put it back, or begin another cluster with another --out", dir)
+		return a, fmt.Errorf("%s is missing; restore it, or use a different --out for a new cluster", dir)
 	}
 	a.secret = []byte(auth.Generate() + "\n")
 	if a.nodes, err = transport.NewAuthority("Troupe nodes"); err == nil {
@@ -148,7 +148,7 @@ func openAuthority(out string, create bool) (a authority, err error) {
 	return a, err
 }
 
-// issue writes a certificate for names, its key, and further files into the folder of the first name.
+// issue writes a certificate for names, its key, and the additional files into a directory named after the first name.
 func issue(out string, by transport.KeyPair, names []string, files map[string][]byte) error {
 	pair, err := transport.NewCertificate(by, names...)
 	files[certFile], files[keyFile] = pair.Cert, pair.Key
@@ -167,7 +167,7 @@ func writeSecret(dir, name string, text []byte) error {
 	return os.WriteFile(filepath.Join(dir, name), text, 0o600)
 }
 
-// explainCerts tells what to do with the folders.
+// printCertInstructions explains how to use the generated directories.
 func printCertInstructions(w io.Writer, out string, hosts, clients []string, first bool) {
 	show := func(format string, args ...any) {
 		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Bold(fmt.Sprintf(format, args...)))
@@ -179,13 +179,13 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	}
 	if len(hosts) > 0 {
 		node = hosts[0]
-		fmt.Fprintln(w, "Copy each node's folder to its machine, and start the node there:")
+		fmt.Fprintln(w, "Copy each node's directory to its machine and start the node there:")
 	}
 	for _, host := range hosts {
 		show("%s --tls-dir %s --bind %s%s", terminal.Program(), in(host), host, join)
 	}
 	if len(hosts) > 0 && !first {
-		fmt.Fprintln(w, "A new node needs --join as well. One that runs takes its new files without a restart.")
+		fmt.Fprintln(w, "A new node also needs --join. A running node reloads its files without a restart.")
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
@@ -194,6 +194,6 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		show("%s", withProgramName(target.Troupe("cluster status")))
 	}
 	if first {
-		fmt.Fprintf(w, "Keep %s secret, and off the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))
+		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))
 	}
 }

@@ -18,15 +18,14 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// Waits for a node: to take a connection, and to answer, for which it may have to
-// wait for the election of a catalog's leader.
+// Timeouts for connecting to a node and for its reply. A reply may have to wait for the election of a catalog leader.
 const (
 	dialTimeout  = 3 * time.Second
 	replyTimeout = 20 * time.Second
 )
 
-// remote is a node that the command line talks to. It connects when it is first
-// asked, and again after the connection was lost.
+// nodeClient is the command line's connection to a node. It connects on first use, and reconnects after the connection
+// is lost.
 type nodeClient struct {
 	host       string
 	port       int
@@ -36,15 +35,15 @@ type nodeClient struct {
 	conn       *client.Conn
 }
 
-// addFlags adds the flags that say where the node is, and how to log in.
+// addFlags adds the connection and authentication flags.
 func (r *nodeClient) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.host, "host", "127.0.0.1", "`address` of a node")
-	f.IntVar(&r.port, "port", 6379, "`port` of that node")
-	f.StringVar(&r.socket, "socket", "", "`path` of its Unix socket, in place of --host and --port")
-	f.StringVar(&r.user, "user", "", "`name` of the user to log in as (default)")
-	f.StringVar(&r.pass, "pass", "", "`password` of that user, or of the cluster (requirepass)")
+	f.IntVar(&r.port, "port", 6379, "`port` of the node")
+	f.StringVar(&r.socket, "socket", "", "`path` of the node's Unix socket, instead of --host and --port")
+	f.StringVar(&r.user, "user", "", "user `name` to authenticate as (default)")
+	f.StringVar(&r.pass, "pass", "", "`password` of that user, or the cluster's requirepass")
 	addAskPass(f)
-	setSection(f, "The node that is asked", "host", "port", "socket", "user", "pass", "askpass")
+	setSection(f, "Connection", "host", "port", "socket", "user", "pass", "askpass")
 	r.tls.addFlags(f)
 }
 
@@ -54,12 +53,12 @@ func (r *nodeClient) addr() string {
 
 func (r *nodeClient) close() {
 	if r.conn != nil {
-		_ = r.conn.Close() // nothing is unsent
+		_ = r.conn.Close() // no writes are pending
 		r.conn = nil
 	}
 }
 
-// ask sends a command and returns the text of its reply.
+// call sends a command, connecting first if necessary, and returns the text of the reply.
 func (r *nodeClient) call(args ...string) (string, error) {
 	if r.conn == nil {
 		if err := r.connect(); err != nil {
@@ -69,7 +68,7 @@ func (r *nodeClient) call(args ...string) (string, error) {
 	return r.do(args...)
 }
 
-// dial opens a connection to the node that is not logged in.
+// dial opens an unauthenticated connection to the node.
 func (r *nodeClient) dial() (c net.Conn, err error) {
 	config, err := r.tls.config()
 	switch d := (&net.Dialer{Timeout: dialTimeout}); {
@@ -85,11 +84,11 @@ func (r *nodeClient) dial() (c net.Conn, err error) {
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &untrusted):
-		return nil, fmt.Errorf("the node at %s is not trusted (%w): check --cacert or --tls-dir, and --host", r.addr(), untrusted.Err)
+		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, and --host", r.addr(), untrusted.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("no node answers at %s: start one with `troupe`, or name another with --host and --port", r.addr())
+		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host and --port", r.addr())
 	case err != nil:
-		return nil, fmt.Errorf("no node answers at %s (%w): is --host right, and can it be reached from here?", r.addr(), err)
+		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", r.addr(), err)
 	}
 	return c, nil
 }
@@ -118,33 +117,33 @@ func (r *nodeClient) do(args ...string) (string, error) {
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		r.close()
-		return "", fmt.Errorf("the node at %s has not answered within %v: ask another with --host and --port", r.addr(), replyTimeout)
+		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port", r.addr(), replyTimeout)
 	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
 		r.close()
-		return "", fmt.Errorf("the node at %s wants a client's certificate (%w): give one with --tls-dir, or --cert and --key", r.addr(), err)
+		return "", fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key", r.addr(), err)
 	case err != nil:
 		r.close()
-		return "", fmt.Errorf("the node at %s has ended the connection (%w): ask another with --host and --port", r.addr(), err)
+		return "", fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", r.addr(), err)
 	case v.Kind == client.Error:
 		return "", r.explainError(suggest.Strip(string(v.Text)))
 	}
 	return string(v.Text), nil
 }
 
-// refused says what an error of the node means for who typed the command.
+// explainError translates an error reply into advice for the command-line user.
 func (r *nodeClient) explainError(text string) error {
 	code, rest, _ := strings.Cut(text, " ")
 	switch {
 	case code == "NOAUTH":
-		return fmt.Errorf("the node at %s wants a password: give it with --pass, or in TROUPE_PASS", r.addr())
+		return fmt.Errorf("the node at %s requires a password; set --pass or TROUPE_PASS", r.addr())
 	case code == "WRONGPASS", strings.Contains(text, "AUTH <password> called without any password"):
-		return fmt.Errorf("the node at %s does not take this password: %s", r.addr(), rest)
-	case strings.Contains(rest, "speaks TLS"):
-		return fmt.Errorf("the node at %s speaks TLS: give --tls-dir, or --tls and its files", r.addr())
+		return fmt.Errorf("the node at %s rejected the password: %s", r.addr(), rest)
+	case strings.Contains(rest, "port requires TLS"):
+		return fmt.Errorf("the node at %s requires TLS; set --tls-dir, or --tls and the certificate flags", r.addr())
 	case code == "NOPERM":
-		return fmt.Errorf("%s: log in as another one with --user and --pass", rest)
+		return fmt.Errorf("%s; log in as another user with --user and --pass", rest)
 	case strings.HasPrefix(rest, "unknown command"):
-		return fmt.Errorf("what answers at %s is no node of Troupe: name one with --host and --port", r.addr())
+		return fmt.Errorf("the server at %s is not a Troupe node; check --host and --port", r.addr())
 	case code == "ERR":
 		return errors.New(rest)
 	}
@@ -158,7 +157,7 @@ func (r *nodeClient) status() (*session.ClusterStatus, error) {
 	}
 	st := &session.ClusterStatus{}
 	if err := json.Unmarshal([]byte(text), st); err != nil {
-		return nil, fmt.Errorf("the node at %s speaks of its cluster in a way that this program does not know (%w): are both of one version?", r.addr(), err)
+		return nil, fmt.Errorf("cannot parse the status from the node at %s (%w); check that this program and the node are the same version", r.addr(), err)
 	}
 	return st, nil
 }

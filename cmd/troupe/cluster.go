@@ -16,16 +16,15 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// clusterCommand is `troupe cluster`. Any node answers for the whole cluster.
+// clusterCommand returns `troupe cluster`. Its subcommands can connect to any node.
 func clusterCommand() *cobra.Command {
 	node := &nodeClient{}
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show and steer a cluster",
-		Long: "Asks a node, any of the cluster, to show or change the cluster.\n" +
-			"A NODE is named by its name, its identity or the beginning of that, or host:port, as `status` shows them.",
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+		Short: "Inspect and manage a cluster",
+		Long:  "Inspects or changes the cluster through any one of its nodes.\nA NODE is a node's name, its ID or a prefix of it, or its host:port, as shown by `status`.",
+		Args:  cobra.NoArgs,
+		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	node.addFlags(cmd.PersistentFlags())
 	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), removeCommand(node), moveCommand(node), recoverCommand(node),
@@ -37,10 +36,9 @@ func statusCommand(node *nodeClient) *cobra.Command {
 	var asJSON, watch, shards bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show whether all is well, the nodes, and moves under way",
-		Long: "Shows whether all keys are served, the nodes, and shards on their way.\n" +
-			"It ends with 0 if all keys are served, with 2 if some are not, with 1 if no node answers.",
-		Args: cobra.NoArgs,
+		Short: "Show cluster health, nodes and shard moves",
+		Long:  "Shows the cluster's health, its nodes, and shard moves in progress.\nThe exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached.",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
@@ -65,9 +63,9 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&shards, "shards", false, "show each shard too, and who votes in the catalog")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "write it for programs")
-	cmd.Flags().BoolVar(&watch, "watch", false, "show it anew each second, until Ctrl-C")
+	cmd.Flags().BoolVar(&shards, "shards", false, "also show each shard, and the catalog's leader and voters")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the status as JSON")
+	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second until Ctrl-C")
 	return cmd
 }
 
@@ -81,10 +79,9 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread the shards evenly over the nodes",
-		Long: "Spreads the shards evenly over the nodes, now: by their number, then by their size, then by their commands.\n" +
-			"The cluster does the same by itself once it has been uneven for a while.",
-		Args: cobra.NoArgs,
+		Short: "Spread the shards evenly across the nodes",
+		Long:  "Starts a rebalance now. It evens out the number of shards per node first, then data size, then command load.\nThe cluster also rebalances automatically when it has been uneven for a while.",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			if dry {
@@ -98,18 +95,18 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 			case "0":
 				fmt.Fprintln(c.OutOrStdout(), noMovesMessage)
 			default:
-				fmt.Fprintf(c.OutOrStdout(), "Shards that move: %s. Follow them with `troupe cluster status --watch`.\n", moves)
+				fmt.Fprintf(c.OutOrStdout(), "Shards to move: %s. Track progress with `troupe cluster status --watch`.\n", moves)
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what would move, and why")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would move and why, without moving anything")
 	return cmd
 }
 
-const noMovesMessage = "The shards are spread evenly: none has to move."
+const noMovesMessage = "The cluster is balanced. No shards need to move."
 
-// preview shows what a rebalance would move.
+// previewRebalance prints the moves that a rebalance would make.
 func previewRebalance(node *nodeClient, out io.Writer) error {
 	st, err := node.status()
 	if err != nil {
@@ -128,10 +125,9 @@ func removeCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Remove a node that is down, and give up the data that only it had",
-		Long: "Removes a node that is down. The shards that it had open on the others: from a copy on one of their disks, else\n" +
-			"from a stale replica, else empty. Then it says how many keys are lost and asks before that.\nA node that is up is not forgotten but drained.",
-		Args: cobra.ExactArgs(1),
+		Short: "Remove a node that is down, losing any unreplicated data",
+		Long:  "Removes a node that is down from the cluster. Its shards are reopened on other nodes: from an on-disk replica if there\nis one, otherwise from a stale replica, otherwise empty. If data would be lost, the command says so and asks for confirmation.\nTo remove a node that is up, drain it instead.",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			return removeNode(c, node, args[0], &confirmer)
@@ -149,38 +145,37 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	args := []string{"TROUPE", "REMOVE", nodeArg}
 	n := findNode(st, nodeArg)
 	if n != nil {
-		args[2] = n.ID // which stays its own, whatever else changes
+		args[2] = n.ID // unlike a name or address, the ID cannot be reassigned
 	}
-	result := "It had no keys."
+	result := "It held no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
-		result = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
-		warning := "Node %s is down, and only a stale replica on %s is left. If it is forgotten, its latest writes are lost for good."
+		warning := "Node %s is down, and only a stale replica on %s remains. Removing the node permanently loses its latest writes."
 		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		result = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s is taking over its %s from a stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.Keys != 0 {
-		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
+		warning := "Node %s is down with %s and %s that no other node has.\nRemoving it permanently loses this data, even if the node comes back."
 		if n.OnDisk {
-			warning = "Node %s is down with %s and %s that are on its disk only: start it again, and they are there.\n" +
-				"If it is forgotten they are given up: when it comes back it moves them aside, and no node reads them any more."
+			warning = "Node %s is down with %s and %s stored only on its disk. Restart the node to recover them.\nRemoving it abandons this data: if the node comes back, it moves its files aside and the cluster never reads them."
 		}
 		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		result = fmt.Sprintf("Shards that begin empty on other nodes: %d.", n.Shards)
+		result = fmt.Sprintf("Shards restarting empty on other nodes: %d.", n.Shards)
 	}
 	if _, err := node.call(args...); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Node %s is forgotten. %s\n", nodeArg, result)
+	fmt.Fprintf(c.OutOrStdout(), "Node %s was removed. %s\n", nodeArg, result)
 	return nil
 }
 
-// keyCount is a number of keys, which may not be known.
+// formatKeys formats a number of keys, which may be session.Unknown.
 func formatKeys(keys int64) string {
 	if keys == session.Unknown {
 		return "an unknown number of keys"
@@ -194,17 +189,17 @@ func formatKeys(keys int64) string {
 func moveCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move SHARD NODE",
-		Short: "Move a shard to a node, while it serves",
+		Short: "Move a shard to another node without downtime",
 		Args:  cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := strconv.Atoi(args[0]); err != nil {
-				return fmt.Errorf("%q is no number of a shard: see `troupe cluster status`", args[0])
+				return fmt.Errorf("%q is not a shard number; see `troupe cluster status --shards`", args[0])
 			}
 			defer node.close()
 			if _, err := node.call("TROUPE", "MOVE", args[0], args[1]); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Shard %s goes to %s. Follow it with `troupe cluster status --watch`.\n", args[0], args[1])
+			fmt.Fprintf(c.OutOrStdout(), "Moving shard %s to %s. Track progress with `troupe cluster status --watch`.\n", args[0], args[1])
 			return nil
 		},
 	}
@@ -213,10 +208,9 @@ func moveCommand(node *nodeClient) *cobra.Command {
 func drainCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Make a node hand its shards over, and wait until it is empty",
-		Long: "Makes a node hand its shards over to the others, while it serves, and shows how far that has come until it is empty.\n" +
-			"Ctrl-C stops the showing, not the node's work.",
-		Args: cobra.ExactArgs(1),
+		Short: "Move all shards off a node and wait until it is empty",
+		Long:  "Moves all shards of a node to the other nodes without downtime, and shows progress until the node is empty.\nCtrl-C stops only this command; the drain continues.",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			return drain(c.Context(), node, args[0], c.OutOrStdout())
@@ -224,7 +218,7 @@ func drainCommand(node *nodeClient) *cobra.Command {
 	}
 }
 
-// pollEvery is how often a drain's progress is looked at.
+// pollInterval is how often the status is polled during a drain or a recovery.
 const pollInterval = 500 * time.Millisecond
 
 func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer) error {
@@ -233,7 +227,7 @@ func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer)
 		return err
 	}
 	if found := findNode(st, nodeArg); found != nil {
-		nodeArg = found.ID // which stays its own, whatever else changes
+		nodeArg = found.ID // unlike a name or address, the ID cannot be reassigned
 	}
 	if _, err := node.call("TROUPE", "DRAIN", nodeArg); err != nil {
 		return err
@@ -249,24 +243,23 @@ func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer)
 		case n == nil:
 			return p.finish(nil, "The node has left the cluster.")
 		case n.State == "down":
-			return p.finish(fmt.Errorf("node %s went down with %d shards still on it: start it again, or give them up with "+
-				"`troupe cluster remove %[1]s`", nodeName(n), n.Shards))
+			return p.finish(fmt.Errorf("node %s went down with %d shards still on it; restart it, or remove it with `troupe cluster remove %[1]s`", nodeName(n), n.Shards))
 		case st.Drained(n):
-			return p.finish(nil, fmt.Sprintf("Node %s is empty: it can be stopped now, and nothing is lost.", nodeName(n)))
+			return p.finish(nil, fmt.Sprintf("Node %s is empty and can be stopped without data loss.", nodeName(n)))
 		}
 		p.show(drainLine(st, n))
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, fmt.Sprintf("Node %s goes on with it: see `troupe cluster status --watch`.", nodeName(n)))
+			return p.finish(nil, fmt.Sprintf("Node %s continues to drain. Track progress with `troupe cluster status --watch`.", nodeName(n)))
 		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// drainLine is how far a drain has come.
+// drainLine returns a line that describes the progress of a drain.
 func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
 	if n.Shards == 0 {
-		return nodeName(n) + ": no shards left, hands over its vote"
+		return nodeName(n) + ": no shards left, transferring its vote"
 	}
 	line := fmt.Sprintf("%s: %s left", nodeName(n), plural(n.Shards, "shard"))
 	for i := range st.Moves {
@@ -277,8 +270,8 @@ func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
 	return line
 }
 
-// findNode finds a node as the server does: by name, identity, the beginning of
-// one, or address.
+// findNode resolves a node the way the server does: by name, ID, ID prefix or address. It returns nil if there is no
+// unique match.
 func findNode(st *session.ClusterStatus, query string) *session.NodeStatus {
 	var found *session.NodeStatus
 	for i := range st.Nodes {
@@ -296,8 +289,8 @@ func findNode(st *session.ClusterStatus, query string) *session.NodeStatus {
 	return found
 }
 
-// progress shows one line that changes: in place on a terminal, else each time
-// that it says something new.
+// progressLine shows a line of changing text. On a terminal it updates the line in place; otherwise it prints each
+// change on a new line.
 type progressLine struct {
 	w          io.Writer
 	isTerminal bool
@@ -315,7 +308,7 @@ func (p *progressLine) show(line string) {
 	p.last = line
 }
 
-// end closes the line and says what has come of it.
+// finish ends the progress line, prints the messages, and returns err.
 func (p *progressLine) finish(err error, messages ...string) error {
 	if p.isTerminal && p.last != "" {
 		fmt.Fprintln(p.w)
@@ -326,8 +319,8 @@ func (p *progressLine) finish(err error, messages ...string) error {
 	return err
 }
 
-// watchStatus shows the status each second until the context ends. A node that
-// does not answer for a while is waited for.
+// watchStatus shows the status every second until ctx is done. If the node does not respond, it shows the error and
+// keeps trying.
 func watchStatus(ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error) error {
 	live := terminal.IsTerminal(out)
 	for {
@@ -349,7 +342,7 @@ func watchStatus(ctx context.Context, node *nodeClient, out io.Writer, show func
 		select {
 		case <-ctx.Done():
 			if live {
-				fmt.Fprintln(out) // behind the ^C that the terminal has shown
+				fmt.Fprintln(out) // move past the ^C that the terminal echoed
 			}
 			return nil
 		case <-time.After(time.Second):

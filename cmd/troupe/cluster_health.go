@@ -11,35 +11,35 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// exitCode ends the program with a code of its own, without a message.
+// exitCode is an error that makes the program exit with that code, without a message.
 type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// unserved is the exit code of `status` where some keys are not served.
+// exitUnavailable is the exit code of `status` when some keys are unavailable.
 const exitUnavailable exitCode = 2
 
-// allServed tells whether all keys are served.
+// allServed reports whether all keys are available.
 func allServed(st *session.ClusterStatus) bool {
 	return st.Quorum && servedShards(st) == len(st.Shards)
 }
 
-// lately is for how many seconds figures are asked for.
+// statsWindowSeconds is how many seconds of stats are requested.
 const statsWindowSeconds = 4
 
-// figuresOf returns what the nodes have done lately. more are further words of TROUPE STATS.
+// fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
 func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
 	text, err := node.call(append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
-		return nil, fmt.Errorf("the node speaks of its figures in a way that this program does not know: %w", err)
+		return nil, fmt.Errorf("cannot parse the node's stats: %w", err)
 	}
 	return nodes, nil
 }
 
-// verdict writes how the cluster is, in the words of its page and its alerts.
+// printHealth writes the health findings, which are the same ones that the console and alerts show.
 func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
 		switch f.Level {

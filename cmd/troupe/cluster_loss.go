@@ -11,14 +11,13 @@ import (
 func acknowledgeLossCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge-loss ID",
-		Short: "Stop reporting a loss of data",
-		Long: "The cluster reports every loss of data in its log, status, alerts and metrics until an operator acknowledges it.\n" +
-			"This command acknowledges the loss with the ID that `status` shows, and all earlier ones. It restores nothing.",
-		Args: cobra.ExactArgs(1),
+		Short: "Stop reporting a data loss",
+		Long:  "The cluster reports every data loss in its log, status, alerts and metrics until an operator acknowledges it.\nThis command acknowledges the loss with the ID that `status` shows, and all earlier ones. It does not restore any data.",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 63)
 			if err != nil || id == 0 {
-				return fmt.Errorf("%q is not the ID of a loss: see `troupe cluster status`", args[0])
+				return fmt.Errorf("%q is not a loss ID; see `troupe cluster status`", args[0])
 			}
 			defer node.close()
 			st, err := node.status()

@@ -13,20 +13,16 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// recoverWait is how long the nodes that are left may take to serve again: they find each
-// other within seconds.
+// recoverTimeout is how long the surviving nodes have to resume service. They normally find each other within seconds.
 const recoverTimeout = 30 * time.Second
 
 func recoverCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Go on without most of the nodes, when they are gone for good",
-		Long: "Where more than half of the nodes that vote are gone, those that are left serve no keys, as the others might.\n" +
-			"If they never come back, say this to one that is left: all that are there go on with the keys they have, and the\n" +
-			"shards of the missing ones begin empty. It says what is lost, and asks before that.\n" +
-			"Be sure that the missing nodes have ended: if they only cannot be reached from here, there are two clusters then.",
-		Args: cobra.NoArgs,
+		Short: "Recover from a permanent loss of quorum",
+		Long:  "A cluster that has lost its majority of voters stops serving keys, because the missing nodes might still be serving them.\nIf those nodes will never return, run this command against a surviving node. The survivors continue with the keys that they\nhave, and the shards of the missing nodes restart empty. The command shows what will be lost and asks for confirmation.\n\nMake sure that the missing nodes are really stopped. If they are only unreachable from here, you will end up with two clusters (split brain).",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			return recoverCluster(c, node, &confirmer)
@@ -43,11 +39,9 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	}
 	m := st.Missing
 	if m == nil {
-		return errors.New("this node is in touch with most of the cluster, so there is nothing to recover: " +
-			"a node that is down for good is removed with `troupe cluster remove NODE`")
+		return errors.New("this node has quorum, so there is nothing to recover; to remove a node that is permanently down, run `troupe cluster remove NODE`")
 	}
-	if err := confirmer.confirm(c, fmt.Sprintf("Missing: %s, with %s and %s that only they had.\n"+
-		"If the cluster goes on without them these keys are lost for good, even if they come back.",
+	if err := confirmer.confirm(c, fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\nRecovering without them permanently loses these keys, even if the nodes come back.",
 		strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
 		return err
 	}
@@ -57,7 +51,7 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	return waitUntilServed(c.Context(), node, c.OutOrStdout())
 }
 
-// awaitServed shows how many shards are served until all are.
+// waitUntilServed shows the number of available shards until all are available.
 func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for end := time.Now().Add(recoverTimeout); ; {
@@ -65,17 +59,17 @@ func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error
 		if err != nil {
 			return p.finish(err)
 		}
-		summary := fmt.Sprintf("%d of %d shards are served", servedShards(st), len(st.Shards))
+		summary := fmt.Sprintf("%d of %d shards are available", servedShards(st), len(st.Shards))
 		if allServed(st) {
-			return p.finish(nil, fmt.Sprintf("The cluster goes on: %s, %s, all served.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
+			return p.finish(nil, fmt.Sprintf("Recovery complete: %s, %s, all available.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
 		}
 		if time.Now().After(end) {
-			return p.finish(fmt.Errorf("the cluster goes on, and not all of it serves yet: %s\nSee `troupe cluster status --watch`", summary))
+			return p.finish(fmt.Errorf("recovery has started but not finished: %s\nTrack progress with `troupe cluster status --watch`", summary))
 		}
 		p.show(summary)
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, "It goes on: see `troupe cluster status --watch`.")
+			return p.finish(nil, "Recovery continues. Track progress with `troupe cluster status --watch`.")
 		case <-time.After(pollInterval):
 		}
 	}

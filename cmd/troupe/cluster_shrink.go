@@ -12,14 +12,13 @@ import (
 func shrinkCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "shrink N",
-		Short: "Drain all nodes but the first N, and wait until they are empty",
-		Long: "Drains all nodes but the first N, in the order in which `status` shows them: node-2 before node-10. Witnesses do not count.\n" +
-			"The Helm chart does this before it removes pods.",
-		Args: cobra.ExactArgs(1),
+		Short: "Drain all but the first N nodes and wait until they are empty",
+		Long:  "Drains all but the first N nodes, in the order that `status` shows (node-2 before node-10). Witnesses are not counted.\nThe Helm chart runs this command before it removes pods.",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			stay, err := strconv.Atoi(args[0])
 			if err != nil || stay < 1 {
-				return fmt.Errorf("%q: give how many nodes are to stay, 1 or more", args[0])
+				return fmt.Errorf("%q: expected the number of nodes to keep, at least 1", args[0])
 			}
 			defer node.close()
 			st, err := node.status()
@@ -28,10 +27,11 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			}
 			nodes := slices.DeleteFunc(sortedNodes(st.Nodes), func(n *session.NodeStatus) bool { return n.Witness })
 			if len(nodes) <= stay {
-				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s: none has to go.\n", plural(len(nodes), "node"))
+				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
 				return nil
 			}
-			for _, n := range nodes[stay:] { // all at once, so that none gives its shards to another one that goes
+			// Start all drains first, so that no shard moves to a node that is also leaving.
+			for _, n := range nodes[stay:] {
 				if _, err := node.call("TROUPE", "DRAIN", n.ID); err != nil {
 					return err
 				}

@@ -18,16 +18,16 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// page is how a status is shown to people.
+// statusView renders the cluster status for humans.
 type statusView struct {
-	node   *nodeClient // that is asked for figures, nil: none is
-	out    io.Writer   // where it will be seen
+	node   *nodeClient // queried for stats, unless nil
+	out    io.Writer   // the final destination, which determines the line width
 	style  terminal.Style
-	target suggest.Target // The node that suggested commands connect to.
-	shards bool           // each of them, and the catalog
+	target suggest.Target // the node that suggested commands connect to
+	shards bool           // also show each shard and the catalog
 }
 
-// show writes a status: first what it comes to, then the nodes and what moves.
+// show writes the health summary, followed by the nodes, moves and recent failovers.
 func (p *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
 	var nodes []stats.Node
 	var err error
@@ -36,7 +36,7 @@ func (p *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time)
 	}
 	p.printHealth(w, st, nodes, now)
 	if err != nil {
-		fmt.Fprintf(w, "The memory, disks and clients of the nodes were not checked: %v\n", err)
+		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", err)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	p.printNodes(t, st, now)
@@ -61,11 +61,12 @@ func showCatalog(w io.Writer, st *session.ClusterStatus) {
 	if st.Leader != 0 {
 		leader = nameOf(st, st.Leader)
 	}
-	fmt.Fprintf(w, "\nCluster %s (%s), epoch %d, catalog led by %s; voters: %s\n",
+	fmt.Fprintf(w, "\nCluster %s (%s), epoch %d, catalog leader %s; voters: %s\n",
 		st.Name, shortID(st.ID), st.Epoch, leader, strings.Join(voters, ", "))
 }
 
-// nodes has the state last, so that its colour does not count as width.
+// printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
+// widths.
 func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	zones := slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Zone != "" })
 	zone := func(text string) string {
@@ -90,7 +91,7 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 			state += ", " + p.style.Bad("stalled")
 		}
 		if n.Restarting {
-			state += ", keeps its place"
+			state += ", restart expected"
 		}
 		if n.Witness {
 			state += ", witness"
@@ -102,7 +103,7 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 	}
 }
 
-// copiesAt names the nodes that have a copy of a node's keys, and those that are being given one.
+// replicaList names a node's in-sync replicas and the replicas that are still syncing.
 func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var names []string
 	for _, at := range n.InSync {
@@ -113,15 +114,15 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 		until = " until about " + time.UnixMilli(n.SyncETA).Format(time.TimeOnly)
 	}
 	for _, at := range n.Syncing {
-		names = append(names, nameOf(st, at)+" (under way"+until+")")
+		names = append(names, nameOf(st, at)+" (syncing"+until+")")
 	}
 	if n.StoredAt != 0 && n.State == topology.Down.String() {
-		names = append(names, nameOf(st, n.StoredAt)+" (on its disk)")
+		names = append(names, nameOf(st, n.StoredAt)+" (on disk)")
 	}
 	return strings.Join(names, ", ")
 }
 
-// recently is how long a takeover is shown.
+// failoverDisplayPeriod is how long a failover stays in the status output.
 const failoverDisplayPeriod = 24 * time.Hour
 
 func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
@@ -135,13 +136,13 @@ func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		}
 		silent := ""
 		if t.UnresponsiveMillis > 0 {
-			silent = ", which had been silent for " + formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+			silent = ", which had been unresponsive for " + formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(t.At, now), nameOf(st, t.To), plural(t.Shards, "shard"), nameOf(st, t.From), silent)
 	}
 }
 
-// inOrder has nodes by name, node-2 before node-10.
+// sortedNodes returns the nodes sorted by name, with node-2 before node-10.
 func sortedNodes(nodes []session.NodeStatus) (all []*session.NodeStatus) {
 	for i := range nodes {
 		all = append(all, &nodes[i])
@@ -153,14 +154,14 @@ func sortedNodes(nodes []session.NodeStatus) (all []*session.NodeStatus) {
 	return all
 }
 
-// nodeState is a state, and since when it is if it is out of the ordinary.
+// nodeState returns a node's state, with its duration unless the node is up.
 func nodeState(n *session.NodeStatus, now time.Time) string {
 	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.State
 	}
 	state := n.State + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
 	if n.State == topology.Down.String() && n.OnDisk && n.Shards > 0 {
-		state += ", keys on its disk"
+		state += ", data on disk"
 	}
 	return state
 }
@@ -177,7 +178,7 @@ func showMoves(w io.Writer, st *session.ClusterStatus) {
 	}
 }
 
-// share returns how much of a move is done, from 0 to 1.
+// moveFraction returns the completed fraction of a move, from 0 to 1.
 func moveFraction(m *session.MoveStatus) (done float64, known bool) {
 	switch {
 	case m.KeysLeft >= 0 && m.KeysSent+m.KeysLeft > 0:
@@ -202,8 +203,8 @@ func moveBar(m *session.MoveStatus) string {
 	return "[" + strings.Repeat("#", n) + strings.Repeat("-", width-n) + "]"
 }
 
-// shardsApart is up to how many shards each has a line of its own. Beyond that,
-// neighbours share one where there is nothing to tell them apart.
+// maxUngroupedShards is the largest shard count for which each shard gets its own line. Above it, adjacent shards in
+// the same state share a line.
 const maxUngroupedShards = 32
 
 func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
@@ -237,7 +238,8 @@ func sameShardState(a, b *session.ShardStatus) bool {
 	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
-// shardCopies names the nodes that have a copy of a shard. One that was just taken over is being copied to them.
+// shardReplicas names the replicas of a shard. For a shard that is under-replicated after a failover, all are shown as
+// syncing.
 func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 	n := st.Node(s.Primary)
 	switch {
@@ -257,10 +259,10 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 		state = "DOWN"
 	}
 	if s.UnderReplicated {
-		state += ", no copy yet"
+		state += ", under-replicated"
 	}
 	if s.To != 0 {
-		state += ", moves to " + nameOf(st, s.To)
+		state += ", moving to " + nameOf(st, s.To)
 	}
 	switch {
 	case s.LostAt != 0 && s.LostKeys == 0:
@@ -281,7 +283,7 @@ func nameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 	return fmt.Sprintf("node %d", number)
 }
 
-// nodeName is what people call a node.
+// nodeName returns a node's name, or its address if it has none.
 func nodeName(n *session.NodeStatus) string {
 	if n.Name != "" {
 		return n.Name
@@ -293,7 +295,7 @@ func nodeAddress(n *session.NodeStatus) string {
 	return net.JoinHostPort(n.Host, strconv.Itoa(n.ClientPort))
 }
 
-// short is the beginning of an identity, enough to name it by.
+// shortID returns a prefix of an ID that is long enough to identify it.
 func shortID(id string) string { return id[:min(len(id), 8)] }
 
 func orDash(s string) string {
@@ -303,7 +305,7 @@ func orDash(s string) string {
 	return s
 }
 
-// count writes a number, with spaces between thousands.
+// formatCount formats a number with spaces between thousands. An unknown (negative) number becomes a dash.
 func formatCount(n int64) string {
 	if n < 0 {
 		return "-"
@@ -322,8 +324,8 @@ func formatAgo(at int64, now time.Time) string {
 	return formatDuration(now.Sub(time.UnixMilli(at))) + " ago"
 }
 
-// length writes a duration in its largest unit. The clocks of two machines may
-// disagree, so one below zero is none.
+// formatDuration formats a duration in a single unit. A negative duration, which clock skew can cause, is shown as
+// zero.
 func formatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {

@@ -23,7 +23,7 @@ const testTime = 1_700_000_000_000 // Unix milliseconds
 
 func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
-// threeNodes is a cluster of which one node is down and one shard moves.
+// threeNodes returns the status of a cluster with one node down and one shard moving.
 func threeNodes() *session.ClusterStatus {
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
@@ -51,26 +51,15 @@ func threeNodes() *session.ClusterStatus {
 	return st
 }
 
-const statusOfThree = `1 of 4 shards do not answer.
-node-3 stopped answering 5 min ago. Its keys were only there.
-Go on without them: ` + "`troupe cluster remove node-3`" + `.
-
-NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE
-node-1  10.0.0.1:6379  b     2       1 234 567  up, answers
-node-2  10.0.0.2:6380  c     1       10         leaving for 60 min
-node-3  10.0.0.3:6381  d     1       187 497    down for 60 min
-
-MOVE     FROM    TO      PROGRESS             KEYS LEFT
-shard 2  node-2  node-1  [#####-------]  45%  550
-`
+const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\nNODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1 234 567  up, this node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\nnode-3  10.0.0.3:6381  d     1       187 497    down for 60 min\n\nMOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
 
 const shardsOfThree = `
-Cluster shop (99999999), epoch 40, catalog led by node-2; voters: node-1, node-2, node-3
+Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3
 
 SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
 0      0-4095       node-1  5      1 234 000  up
 1      4096-8191    node-1  7      567        up
-2      8192-12287   node-2  6      10         up, moves to node-1
+2      8192-12287   node-2  6      10         up, moving to node-1
 3      12288-16383  node-3  4      -          DOWN, lost about 70 keys 3 min ago
 `
 
@@ -79,7 +68,7 @@ func TestStatusTable(t *testing.T) {
 		var out strings.Builder
 		p := statusView{shards: shards}
 		st := threeNodes()
-		slices.Reverse(st.Nodes) // shown by their names, whatever their order
+		slices.Reverse(st.Nodes) // nodes are sorted by name, regardless of input order
 		if err := p.show(&out, st, time.UnixMilli(testTime)); err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +78,7 @@ func TestStatusTable(t *testing.T) {
 	}
 }
 
-// TestStatusOfKept: who looks at a node that is down sees that its keys come back.
+// The status shows that a down node's data is on its disk and can be recovered.
 func TestStatusShowsDataOnDisk(t *testing.T) {
 	st := threeNodes()
 	st.Nodes[2].OnDisk = true
@@ -97,14 +86,14 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Start it again: its keys are on its disk", "down for 60 min, keys on its disk\n"} {
+	for _, want := range []string{"Restart it: its data is on its disk", "down for 60 min, data on disk\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}
 	}
 }
 
-// TestStatusOfCopies: who looks sees where copies are, what was taken over, and what has no copy yet.
+// The status shows replicas, recent failovers and under-replicated shards.
 func TestStatusShowsReplicas(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
@@ -118,8 +107,8 @@ func TestStatusShowsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"KEYS       COPIES AT           STATE\n", "1 234 567  node-2              up, answers\n", "10         node-1 (under way)  leaving", "187 497    -  ",
-		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been silent for 2.6 s\n\nCluster", "up, no copy yet\n",
+		"KEYS       COPIES AT           STATE\n", "1 234 567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187 497    -  ",
+		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster", "up, under-replicated\n",
 		"SLOTS        NODE    COPIES AT           EPOCH",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -128,24 +117,24 @@ func TestStatusShowsReplicas(t *testing.T) {
 	}
 }
 
-// TestVerdict: the first line says whether all is well.
+// The first line of the status summarizes the cluster's health.
 func TestHealthSummary(t *testing.T) {
 	all := func(st *session.ClusterStatus) {
 		st.Moves = nil
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
 	}
 	for want, change := range map[string]func(*session.ClusterStatus){
-		"All is well.": all,
-		"All is well. Nothing needs you.": func(st *session.ClusterStatus) {
+		"The cluster is healthy.": all,
+		"The cluster is healthy. No action is needed.": func(st *session.ClusterStatus) {
 			moves := st.Moves
 			all(st)
 			st.Moves = moves
 		},
-		"This node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
+		"This node has lost quorum.": func(st *session.ClusterStatus) {
 			all(st)
 			st.ApplyLocalView(false, func(topology.MemberNumber) bool { return true })
 		},
-		"2 of 4 shards do not answer.": func(st *session.ClusterStatus) { // before the catalog says so
+		"2 of 4 shards are unavailable.": func(st *session.ClusterStatus) { // before the catalog marks the node as down
 			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
 		},
 	} {
@@ -173,15 +162,14 @@ func TestManyShardsShareLines(t *testing.T) {
 	_, got, _ := strings.Cut(out.String(), "\nSHARD ")
 	for i, want := range []string{"0-6 0-111 6 7 up", "7 112-127 7 1 up, lost data", "8-1023 128-16383 1023 1 016 up"} {
 		line := strings.Fields(strings.Split(got, "\n")[i+1])
-		text := strings.Join(append(line[:2:2], line[3:]...), " ") // without the node
+		text := strings.Join(append(line[:2:2], line[3:]...), " ") // drop the node column
 		if !strings.HasPrefix(text, want) {
 			t.Errorf("line %d: %q, want %q", i+1, text, want)
 		}
 	}
 }
 
-// fakeCluster is a cluster whose drain proceeds by one shard at each look, and then the
-// vote.
+// fakeCluster is a cluster in which a drain advances by one shard per status request, and then transfers the vote.
 type fakeCluster struct {
 	mu    sync.Mutex
 	st    *session.ClusterStatus
@@ -196,7 +184,7 @@ func (f *fakeCluster) record(format string, args ...any) error {
 	return f.fail
 }
 
-// took returns what was asked since it was called last.
+// takeCalls returns the calls recorded since it was last called.
 func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -238,7 +226,7 @@ func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumbe
 }
 func (f *fakeCluster) Links() []session.PeerLink { return nil }
 
-// clusterNode is a node in this process, and its port.
+// clusterNode starts an in-process node and returns its port.
 func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)) string {
 	t.Helper()
 	cfg := server.DefaultConfig()
@@ -254,7 +242,7 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)
 	t.Cleanup(g.Stop)
 	if c != nil {
 		g.Server.Cluster = c
-		g.Server.ClientCount() // takes the lock that sessions are opened under: they see it
+		g.Server.ClientCount() // acquires the lock under which sessions open, which publishes the write above
 		d := *g.Server.Env.Topology.Load()
 		d.Epoch, d.Members = 2, nil
 		for i := 1; i <= 3; i++ {
@@ -270,11 +258,11 @@ func TestClusterCommands(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
 	for _, c := range []struct{ words, want, asked string }{
-		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: one node ran many more commands", ""},
-		{"rebalance", "Shards that move: 3. Follow them", "rebalance"},
-		{"move 2 node-2", "Shard 2 goes to node-2.", "move 2 to 2"},
-		{"forget node-3 --yes", "Node node-3 is forgotten. Shards that begin empty on other nodes: 1.", "forget 3"},
-		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, hands over its vote\nNode node-1 is empty: it can be stopped now", "drain 1"},
+		{"rebalance --dry-run", "Shard 1 would move from node-1 to node-2: evening out command load", ""},
+		{"rebalance", "Shards to move: 3. Track progress", "rebalance"},
+		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
+		{"remove node-3 --yes", "Node node-3 was removed. Shards restarting empty on other nodes: 1.", "forget 3"},
+		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\nNode node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
@@ -285,7 +273,7 @@ func TestClusterCommands(t *testing.T) {
 			t.Errorf("%s: %v\n%s\nwant %s", c.words, err, out, c.want)
 		}
 		if got := f.takeCalls(); got != c.asked {
-			t.Errorf("%s asked the cluster: %q", c.words, got)
+			t.Errorf("%s made unexpected cluster calls: %q", c.words, got)
 		}
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
@@ -306,19 +294,19 @@ func TestClusterErrors(t *testing.T) {
 	nobody := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	l.Close()
 	for _, c := range []struct{ words, port, want string }{
-		{"status", nobody, "no node answers at 127.0.0.1:" + nobody + ": start one with `troupe`, or name another with --host and --port"},
-		{"status", locked, "the node at 127.0.0.1:" + locked + " wants a password: give it with --pass"},
-		{"status --pass wrong", locked, "does not take this password"},
-		{"status --pass x", alone, "does not take this password"},
+		{"status", nobody, "no node is listening at 127.0.0.1:" + nobody + "; start one with `troupe`, or select another with --host and --port"},
+		{"status", locked, "the node at 127.0.0.1:" + locked + " requires a password; set --pass"},
+		{"status --pass wrong", locked, "rejected the password"},
+		{"status --pass x", alone, "rejected the password"},
 		{"rebalance", port, "the catalog has no leader now"},
-		{"drain node-9", port, "no node, or more than one, is called 'node-9': there are node-1, node-2, node-3"},
-		{"drain node-3", port, "node node-3 is down and cannot hand anything over"},
-		{"forget node-3", port, "Node node-3 is down with 1 shard and 187 497 keys that only it had.\nIf it is forgotten they are lost for good"},
-		{"forget node-1", port, "can be forgotten only when it is down"},
-		{"move x node-1", port, `"x" is no number of a shard`},
+		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
+		{"drain node-3", port, "node node-3 is down and cannot be drained"},
+		{"remove node-3", port, "Node node-3 is down with 1 shard and 187 497 keys that no other node has.\nRemoving it permanently loses this data"},
+		{"remove node-1", port, "can be removed only when it is down"},
+		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
-		{"rebalance", alone, "this node is on its own"},
-		{"move 1", port, "move: give SHARD NODE"},
+		{"rebalance", alone, "this node is isolated"},
+		{"move 1", port, "move: expected SHARD NODE"},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", c.port)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -326,12 +314,12 @@ func TestClusterErrors(t *testing.T) {
 		}
 	}
 	if out, err := runCommand(context.Background(), "cluster", "status", "--pass", "secret", "--port", locked); err != nil ||
-		!strings.Contains(out, "a second, and there are copies") {
+		!strings.Contains(out, "start a second node to enable replication") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// TestRecoverCommand: it says what is lost, and waits until what is left serves.
+// recover shows what will be lost, requires confirmation, and waits until the remaining shards are available.
 func TestRecoverCommand(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
@@ -340,14 +328,14 @@ func TestRecoverCommand(t *testing.T) {
 	}
 	f.st.Quorum, f.st.Missing = false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
 	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
-	if want := "Missing: node-2, node-3, with 2 shards and 187 507 keys that only they had."; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "Missing nodes: node-2, node-3, with 2 shards and 187 507 keys that no other node has."; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if asked := f.takeCalls(); asked != "" {
-		t.Errorf("without a yes the cluster was asked: %s", asked)
+		t.Errorf("the cluster was called without confirmation: %s", asked)
 	}
 	out, err = runCommand(context.Background(), "cluster", "recover", "--yes", "--port", port)
-	if want := "The cluster goes on: 1 node, 4 shards, all served."; err != nil || !strings.Contains(out, want) {
+	if want := "Recovery complete: 1 node, 4 shards, all available."; err != nil || !strings.Contains(out, want) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -361,7 +349,7 @@ func TestClusterWatch(t *testing.T) {
 	out.await(t, "1 of 4 shards")
 	for end := time.Now().Add(testTimeout); strings.Count(out.String(), "1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("it is shown once only")
+			t.Fatal("the status was shown only once")
 		}
 	}
 	stop()
@@ -370,10 +358,10 @@ func TestClusterWatch(t *testing.T) {
 	}
 }
 
-// TestDrainThatFails: a node that goes down while it hands over is no success.
+// drain fails if the node goes down before it is empty.
 func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
-	f.st.Nodes[1].State = "down" // as the catalog has it a moment later than the directory of the node that is asked
+	f.st.Nodes[1].State = "down" // the catalog already knows this, but the queried node's topology does not
 	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", clusterNode(t, f))
 	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shards still on it") {
 		t.Errorf("%v\n%s", err, out)

@@ -19,29 +19,29 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// Each setting is a flag, and each flag is a directive of the configuration file. So a value has one way into the node. The
-// command line overrules the environment, and that overrules the file.
+// Every setting is a flag, and every flag is a directive of the configuration file, so all values reach the node by one
+// path. The command line overrides the environment, which overrides the file.
 
-// fromFile is the annotation of flags whose value is from the file. It has the file's name and the line.
+// fromFileAnnotation marks a flag whose value came from the configuration file. It holds the file name and line number.
 const fromFileAnnotation = "troupe_from_file"
 
-// unsafeToIgnore has the directives that stop the start, with what to do instead.
+// unsafeToIgnore maps the directives that prevent startup to advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule":     "Troupe cannot run Redis modules: remove this line if no client needs the module",
-	"rename-command": "commands keep their names here: forbid them with a line such as `user default on >PASSWORD ~* &* +@all -flushall`",
-	"sentinel":       "nodes need no Sentinel, and answer its clients themselves: give the file of a redis-server",
+	"loadmodule":     "Troupe does not support Redis modules; remove this line if no client needs the module",
+	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on >PASSWORD ~* &* +@all -flushall`",
+	"sentinel":       "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server configuration file instead",
 }
 
-// manyWords has the directives that take several arguments, besides those that are lists.
+// multiArgDirectives lists the directives that take several arguments, apart from list-valued flags.
 var multiArgDirectives = []string{
 	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof", "save",
 	"rdma-bind", "shutdown-on-sigint", "shutdown-on-sigterm",
 }
 
-// secrets are the flags whose value can be in a file of its own, which the flag NAME-file names.
+// secretFlags lists the flags whose value can be read from a file with --NAME-file.
 var secretFlags = []string{"requirepass", "masterauth", "alert-webhook"}
 
-// addOtherSettings adds a hidden flag for each setting that has none yet, and the flags for secrets.
+// addOtherSettings adds a hidden flag for each setting that has no flag yet, and the --NAME-file flags for secrets.
 func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	names := maps.Clone(directiveAliases)
 	for _, s := range config.All() {
@@ -59,12 +59,13 @@ func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	}
 	addForeignFlags(f)
 	for _, name := range secretFlags {
-		f.String(name+"-file", "", "`file` that has the value of --"+name)
+		f.String(name+"-file", "", "`file` that contains the value of --"+name)
 		setSection(f, "Secrets", name+"-file")
 	}
 }
 
-// atMostAFile checks the words of a node. One that does not look like a file is a mistyped command.
+// optionalConfigFile validates a node's positional arguments. An argument that does not look like a file is treated as
+// a mistyped command.
 func optionalConfigFile(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		if info, err := os.Stat(args[0]); strings.ContainsAny(args[0], "./") || err == nil && !info.IsDir() {
@@ -74,7 +75,8 @@ func optionalConfigFile(cmd *cobra.Command, args []string) error {
 	return cobra.NoArgs(cmd, args)
 }
 
-// readConfig gives flags that have no value yet those of a file. It returns a message for each value that it replaces.
+// readConfig sets the flags that are still unset from a configuration file. It returns a message for each unsupported
+// value that it substituted.
 func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []string, err error) {
 	directives, err := conf.Read(path)
 	if err != nil {
@@ -87,7 +89,8 @@ func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []
 			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, given, d.Value()))
 		}
 		if err := setDirective(flags, &d); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", d.Location(), terminal.Quote(d.Name), err) // its value may be a secret
+			// Omit the value, which may be a secret.
+			return nil, fmt.Errorf("%s: %s: %w", d.Location(), terminal.Quote(d.Name), err)
 		}
 	}
 	cfg.Settings[config.ConfigFile], err = filepath.Abs(path)
@@ -101,15 +104,15 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	f, value := flags.Lookup(d.Name), d.Value()
 	if f == nil {
 		if found := terminal.Closest(d.Name, flagNames(flags)); found != "" {
-			return fmt.Errorf("unknown directive; the closest one is %s", found)
+			return fmt.Errorf("unknown directive; did you mean %s?", found)
 		}
 		return errors.New("unknown directive")
 	}
 	switch _, list := f.Value.(pflag.SliceValue); {
 	case len(d.Args) == 0 && d.Name != "save":
-		return errors.New("its value is missing")
+		return errors.New("missing value")
 	case len(d.Args) > 1 && !list && !slices.Contains(multiArgDirectives, f.Name):
-		return errors.New("give one value, in quotes if it has spaces; a comment needs a line of its own")
+		return errors.New("expected one value; quote a value that contains spaces, and put comments on their own line")
 	case f.Changed && !inFile(f):
 		return nil
 	case f.Value.Type() == "stringSlice":
@@ -129,7 +132,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 
 func inFile(f *pflag.Flag) bool { return len(f.Annotations[fromFileAnnotation]) > 0 }
 
-// origin names a flag as it was given: with its line of the file, or with dashes.
+// flagOrigin names a flag the way it was set: by file and line, or as a command-line flag.
 func flagOrigin(f *pflag.Flag) string {
 	if inFile(f) {
 		return f.Annotations[fromFileAnnotation][0] + ": " + f.Name
@@ -137,7 +140,7 @@ func flagOrigin(f *pflag.Flag) string {
 	return "--" + f.Name
 }
 
-// readSecrets sets flags from the files that are named for them. A line break at the end is not part of a secret.
+// readSecrets sets each secret flag from its --NAME-file. Trailing line breaks are not part of a secret.
 func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 	for _, name := range secretFlags {
 		f, file := flags.Lookup(name), flags.Lookup(name+"-file")
@@ -146,7 +149,7 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 		}
 		switch {
 		case f.Changed && inFile(f) == inFile(file):
-			return fmt.Errorf("--%s and --%s: give one of them", f.Name, file.Name)
+			return fmt.Errorf("--%s and --%s cannot be combined", f.Name, file.Name)
 		case f.Changed && inFile(file):
 			continue
 		}
@@ -163,7 +166,7 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 	return nil
 }
 
-// withoutEffect returns a line for each setting that was given and that nothing obeys.
+// ignoredSettings returns a message for each setting that was specified but has no effect.
 func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) {
 	for _, s := range config.All() {
 		if f := flags.Lookup(s.Name); f.Changed && s.NoEffectReason != "" {
@@ -176,11 +179,12 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 	return append(notes, ineffectiveFlags(flags)...)
 }
 
-// overruled returns a line for each setting that was given and for which the cluster has another value.
+// overriddenSettings returns a message for each specified setting for which the cluster has a different value.
 func overriddenSettings(flags *pflag.FlagSet, g *server.Gateway) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
-		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" { // the node tells of that one itself
-			notes = append(notes, flagOrigin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")
+		// The node reports a replication factor mismatch itself.
+		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
+			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
 	if f, shards := flags.Lookup("shards"), len(g.Node.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {

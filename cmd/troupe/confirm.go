@@ -12,32 +12,31 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// confirmation is the question before what destroys data, and the flag that answers it.
+// confirmation is the prompt before a destructive operation, and the --yes flag that skips it.
 type confirmation struct{ yes bool }
 
 func (q *confirmation) addFlag(c *cobra.Command) {
-	c.Flags().BoolVar(&q.yes, "yes", false, "do it without a question, for scripts")
+	c.Flags().BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
 }
 
-var errNotConfirmed = errors.New("nothing was done")
+var errNotConfirmed = errors.New("cancelled; nothing was changed")
 
-// ask says what will be lost and returns nil if the user wants that: with --yes, or by
-// typing yes at a terminal.
+// confirm returns nil if the user accepts the warning, either with --yes or by typing yes at a terminal.
 func (q *confirmation) confirm(c *cobra.Command, warning string) error {
 	if q.yes {
 		return nil
 	}
 	in := c.InOrStdin()
 	if f, ok := in.(*os.File); !ok || !terminal.IsTerminal(f) {
-		return fmt.Errorf("%s\nGive --yes if that is meant", warning)
+		return fmt.Errorf("%s\nPass --yes to confirm", warning)
 	}
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "%s\nType yes to go on: ", wrapForTerminal(warning, out))
+	fmt.Fprintf(out, "%s\nType yes to continue: ", wrapForTerminal(warning, out))
 	return readYes(in)
 }
 
 func readYes(in io.Reader) error {
-	answer, _ := bufio.NewReader(in).ReadString('\n') // without an end it is no yes
+	answer, _ := bufio.NewReader(in).ReadString('\n') // only the text matters
 	if strings.TrimSpace(answer) != "yes" {
 		return errNotConfirmed
 	}

@@ -16,27 +16,28 @@ import (
 )
 
 const (
-	// daemonFlag marks the process that daemonize has started.
+	// daemonFlag marks the child process that daemonize starts.
 	daemonFlag = "daemon-child"
-	// serving is the line by which that process tells that it has started.
+	// readySignal is the line that the child writes once it serves clients.
 	readySignal = "\x00\n"
-	// daemonPatience is how long it is waited for. A node may wait for others that are started only after it.
+	// daemonStartTimeout is how long the parent waits for readySignal. The wait is limited because a node may be
+	// waiting for others that are started after it.
 	daemonStartTimeout = 10 * time.Second
 )
 
-// whyForeground returns why the process must not end while the node runs, "" if it may.
+// foregroundReason returns the reason why the process must not daemonize, or "" if it may.
 func foregroundReason() string {
 	switch {
 	case os.Getenv("NOTIFY_SOCKET") != "":
-		return "systemd watches this process"
+		return "systemd supervises this process"
 	case os.Getpid() == 1:
-		return "the container would end with this process"
+		return "the container would exit with this process"
 	}
 	return ""
 }
 
-// daemonize starts the same command in the background, and shows what that says until it serves. Unlike with Redis, a
-// start that fails is seen, and is this process's failure.
+// daemonize starts the same command in the background and relays its output until it serves clients. Unlike in Redis, a
+// failed startup is visible and makes this process fail too.
 func daemonize(out io.Writer) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -60,24 +61,24 @@ func daemonize(out io.Writer) error {
 		case line == readySignal:
 			return nil
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			fmt.Fprintf(out, "The node goes on starting in the background, as process %d.\n", child.Process.Pid)
+			fmt.Fprintf(out, "The node is still starting in the background as process %d.\n", child.Process.Pid)
 			return nil
 		case err != nil:
-			_ = child.Wait() // it has said why it has ended
+			_ = child.Wait() // the child has already printed its error
 			return exitCode(1)
 		}
 	}
 }
 
-// pidFile is the file with the number of the node's process.
+// pidFile is the file that holds the node's process ID.
 type pidFile struct {
 	cfg     *server.Config
 	once    sync.Once
 	written string
 }
 
-// write writes it once. The node must have its ports: a second start with the same settings must not take the first one's
-// file. As in Redis, the node runs without if that fails.
+// write writes the file once. Call it only after the node has bound its ports, so that a second process with the same
+// settings cannot overwrite the first one's file. As in Redis, a failure is not fatal.
 func (p *pidFile) write() {
 	p.once.Do(func() {
 		path := p.cfg.Settings["pidfile"]
@@ -85,7 +86,7 @@ func (p *pidFile) write() {
 			return
 		}
 		if err := os.WriteFile(path, fmt.Appendln(nil, os.Getpid()), 0o644); err != nil {
-			p.cfg.Logger.Warn("the pidfile cannot be written", "error", err)
+			p.cfg.Logger.Warn("cannot write pidfile", "error", err)
 			return
 		}
 		p.written = path
@@ -94,6 +95,6 @@ func (p *pidFile) write() {
 
 func (p *pidFile) remove() {
 	if p.written != "" {
-		_ = os.Remove(p.written) // the process ends in any case
+		_ = os.Remove(p.written) // the process is exiting anyway
 	}
 }

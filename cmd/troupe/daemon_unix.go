@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// detach gives a child a session of its own, without a terminal.
+// detach makes the child start a new session, without a controlling terminal.
 func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
 var facilities = map[string]syslog.Priority{
@@ -21,7 +21,7 @@ var facilities = map[string]syslog.Priority{
 	"local4": syslog.LOG_LOCAL4, "local5": syslog.LOG_LOCAL5, "local6": syslog.LOG_LOCAL6, "local7": syslog.LOG_LOCAL7,
 }
 
-// openSyslog returns a handler for the system's log.
+// openSyslog returns a handler that logs to syslog.
 func openSyslog(cfg *server.Config) (slog.Handler, error) {
 	facility := facilities[strings.ToLower(cmp.Or(cfg.Settings["syslog-facility"], "local0"))]
 	w, err := syslog.New(facility|syslog.LOG_NOTICE, cmp.Or(cfg.Settings["syslog-ident"], "redis"))
@@ -31,11 +31,11 @@ func openSyslog(cfg *server.Config) (slog.Handler, error) {
 	return slog.NewTextHandler(systemLog{w}, &slog.HandlerOptions{Level: cfg.Level}), nil
 }
 
-// systemLog takes lines of a slog.TextHandler, and sends them with the severity that they name.
+// systemLog forwards the lines of a slog.TextHandler to syslog, with the severity of each line's level.
 type systemLog struct{ w *syslog.Writer }
 
 func (l systemLog) Write(b []byte) (int, error) {
-	_, line, _ := strings.Cut(string(b), "level=") // the system adds the time
+	_, line, _ := strings.Cut(string(b), "level=") // syslog adds its own timestamp
 	switch level, text, _ := strings.Cut(line, " "); level {
 	case "ERROR":
 		return len(b), l.w.Err(text)

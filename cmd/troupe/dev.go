@@ -17,27 +17,25 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// maxDevNodes bounds what one terminal is to start.
+// maxDevNodes limits the number of nodes that `troupe dev` starts.
 const maxDevNodes = 32
 
-// devFlags are those that `troupe dev` gives each node a value of its own for, as
-// far as a node has them.
+// devFlags lists the node flags that `troupe dev` sets individually for each node.
 var devFlags = []string{"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port"}
 
-// devCommand is `troupe dev`: all nodes of a cluster as children of one process.
+// devCommand returns `troupe dev`, which runs all nodes of a cluster as child processes.
 func devCommand() *cobra.Command {
 	var nodes, port, clusterModePort int
 	var dir string
 	node := nodeCommand()
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Start a whole cluster in this terminal, to try things with",
-		Long: "Starts a cluster of several nodes on this machine, each a process of its own, and stops them with Ctrl-C.\n" +
-			"Flags of `troupe node` that are given go to every node.",
-		Args: cobra.NoArgs,
+		Short: "Start a local development cluster in this terminal",
+		Long:  "Starts a multi-node cluster on this machine, with one process per node. Ctrl-C stops it.\nFlags of `troupe node` are passed to every node.",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > maxDevNodes {
-				return fmt.Errorf("--nodes %d: give a number from 1 to %d", nodes, maxDevNodes)
+				return fmt.Errorf("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
 			}
 			if dir == "" {
 				made, err := os.MkdirTemp("", "troupe-dev-")
@@ -59,11 +57,10 @@ func devCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&nodes, "nodes", 3, "how many nodes")
-	f.IntVar(&port, "port", 6379, "`port` of the first node; the others take the ports after it")
-	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
-		"after it; the default is --port + 1200; 0: any free ones")
-	f.StringVar(&dir, "dir", "", "`folder` for what the nodes keep; none: a temporary one that goes with them")
+	f.IntVar(&nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&port, "port", 6379, "client `port` of the first node; the others use the following ports")
+	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the following ports. The default is --port + 1200, and 0 picks free ports")
+	f.StringVar(&dir, "dir", "", "data `directory` for the nodes; by default a temporary directory that is deleted on exit")
 	setSection(f, "Clients", "port", "cluster-mode-port")
 	setSection(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -74,13 +71,14 @@ func devCommand() *cobra.Command {
 	return cmd
 }
 
-// Flags that `troupe dev` gives each node in its environment.
+// Flags that `troupe dev` passes to each node through the environment.
 const (
 	passwordFlag = "requirepass"
 	childFlag    = "dev-child"
 )
 
-// locksDevOut tells whether a node's flag could keep `troupe dev` from watching its nodes, which it does as the default user and without TLS.
+// blocksDevAccess reports whether a node flag could keep `troupe dev` from monitoring its nodes, which it does as the
+// default user and without TLS.
 func blocksDevAccess(f *pflag.Flag) bool {
 	return slices.Contains([]string{"user", "aclfile", "tls-dir", "tls-port", "unixsocket"}, f.Name)
 }
@@ -94,7 +92,7 @@ func isDevFlag(name string) bool {
 	return false
 }
 
-// newDev prepares the children. node is what a node can be told.
+// newDevCluster prepares the child processes. node holds the flags of `troupe node`.
 func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterModePort int, dir string) (*devCluster, error) {
 	if err := checkPorts("port", port, nodes); err != nil {
 		return nil, err
@@ -104,7 +102,7 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 			return nil, err
 		}
 	}
-	internalPorts, err := freePorts(4 * nodes) // three for each node to reach the others, and --cluster-mode-port if it is not given
+	internalPorts, err := freePorts(4 * nodes) // three inter-node ports per node, plus a spare for --cluster-mode-port
 	if err != nil {
 		return nil, err
 	}
@@ -117,13 +115,13 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("cannot locate this executable: %w", err)
 	}
-	var all, secretEnv []string // flags that every node gets
+	var all, secretEnv []string // flags and environment variables for every node
 	node.VisitAll(func(f *pflag.Flag) {
 		switch {
 		case !f.Changed || isDevFlag(f.Name):
-		case isSecretFlag(f.Name): // not among the arguments, which all users of the machine can see
+		case isSecretFlag(f.Name): // arguments are visible to all users of the machine
 			secretEnv = append(secretEnv, envName(f.Name)+"="+f.Value.String())
 		default:
 			all = append(all, "--"+f.Name+"="+f.Value.String())
@@ -149,7 +147,7 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 			}
 		}
 		cmd := exec.Command(program, append(args, all...)...)
-		cmd.Args[0] = os.Args[0] // so that its hints can be typed as this program was
+		cmd.Args[0] = os.Args[0] // so that the child's suggested commands name the program as the user did
 		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
 		setProcessGroup(cmd)
 		d.children = append(d.children, &child{name: name, port: port + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
@@ -157,39 +155,39 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 	return d, nil
 }
 
-// checkPorts tells before anything is started which port is taken.
+// checkPorts verifies that count consecutive ports are free, before any node is started.
 func checkPorts(flag string, first, count int) error {
 	if first < 1 || first+count-1 > 65535 {
-		return fmt.Errorf("--%s %d: a port is a number from 1 to 65535, and %d in a row are needed", flag, first, count)
+		return fmt.Errorf("--%s %d: needs %d consecutive ports between 1 and 65535", flag, first, count)
 	}
 	for port := first; port < first+count; port++ {
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
-			return fmt.Errorf("port %d is taken: give the first of %d free ones in a row with --%s", port, count, flag)
+			return fmt.Errorf("port %d is in use; select the first of %d consecutive free ports with --%s", port, count, flag)
 		}
 		l.Close()
 	}
 	return nil
 }
 
-// freePorts finds ports that nobody listens on now.
+// freePorts returns count distinct ports that are currently free.
 func freePorts(count int) (ports []string, err error) {
 	for range count {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
-		defer l.Close() // all at the end, so that no port is found twice
+		defer l.Close() // keep all open until the end, so that no port is returned twice
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		ports = append(ports, port)
 	}
 	return ports, nil
 }
 
-// errStopped ends a wait because the user wants the cluster to stop.
+// errStopped reports that a wait was interrupted because the user stopped the cluster.
 var errStopped = errors.New("stopped")
 
-// run starts the children and stays until they have ended.
+// run starts the children and returns when they have exited.
 func (d *devCluster) run(ctx context.Context) error {
 	defer d.stop()
 	for _, c := range d.children {

@@ -17,35 +17,35 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// Waits of `troupe dev`.
+// Timeouts of `troupe dev`.
 const (
-	readyTimeout      = 60 * time.Second // for a node's first answer
-	joinTimeout       = 10 * time.Second // for the nodes to be one cluster
+	readyTimeout      = 60 * time.Second // for a node's first reply
+	joinTimeout       = 10 * time.Second // for the nodes to form one cluster
 	readyPollInterval = 100 * time.Millisecond
-	stopTimeout       = 15 * time.Second // for nodes that were told to stop
-	// hurryAfter is from when on another Ctrl-C is meant as one: some shells and
-	// tools send a signal twice.
+	stopTimeout       = 15 * time.Second // for the nodes to exit
+	// forceStopDelay is how long after the first Ctrl-C a second one is ignored, because some shells and tools deliver
+	// a signal twice.
 	forceStopDelay = time.Second
 )
 
-// dev is a cluster of children.
+// devCluster is a cluster of child processes.
 type devCluster struct {
-	mu       sync.Mutex // of out
+	mu       sync.Mutex // guards out
 	out      io.Writer
 	pass     string
 	children []*child
 	exited   chan *child
 }
 
-// child is one node.
+// child is the process of one node.
 type child struct {
 	name            string
 	port            int
-	clusterModePort int // where it is a node of a Redis Cluster
+	clusterModePort int
 	cmd             *exec.Cmd
-	stdin           io.Closer     // its standard input: it ends when that does
-	done            chan struct{} // closed when the process has ended; nil: it was not started
-	err             error         // how; valid once done is closed
+	stdin           io.Closer     // the child shuts down when this is closed
+	done            chan struct{} // closed when the process has exited; nil if it was never started
+	err             error         // the exit status; valid once done is closed
 }
 
 func (d *devCluster) printf(format string, args ...any) {
@@ -78,11 +78,12 @@ func (d *devCluster) start(c *child) error {
 	return nil
 }
 
-// errOver is why a node ends with `troupe dev`: as all do, none has anybody to hand its data to.
-var errDevExited = errors.New("troupe dev has ended")
+// errDevExited is the cause of a node's shutdown when `troupe dev` exits. All nodes stop together, so none hands off
+// its data.
+var errDevExited = errors.New("troupe dev has exited")
 
-// untilOver returns a node's context that ends with `troupe dev`, in whatever way that ends: it
-// holds the other end of the node's standard input.
+// withParentLifetime returns a context that is cancelled when `troupe dev` exits for any reason. The parent holds the
+// other end of the node's standard input.
 func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
@@ -92,8 +93,7 @@ func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 	return ctx
 }
 
-// awaitReady waits until every node answers, and for a while longer until all of
-// them are one cluster.
+// awaitReady waits until every node responds, and then up to joinTimeout for the nodes to form one cluster.
 func (d *devCluster) awaitReady(ctx context.Context) error {
 	for _, c := range d.children {
 		r := &nodeClient{host: "127.0.0.1", port: c.port, pass: d.pass}
@@ -110,15 +110,15 @@ func (d *devCluster) awaitReady(ctx context.Context) error {
 	defer r.close()
 	err := d.await(ctx, joinTimeout, func() bool { return d.joined(r) })
 	if errors.Is(err, errWaitTimeout) {
-		d.printf("The nodes run, but are not one cluster yet: see `%s`.", d.target().Troupe("cluster status"))
+		d.printf("The nodes are running but have not formed a cluster yet. See `%s`.", d.target().Troupe("cluster status"))
 		return nil
 	}
 	return err
 }
 
-var errWaitTimeout = errors.New("no answer in time")
+var errWaitTimeout = errors.New("timed out waiting for a reply")
 
-// await looks again and again until ready says yes.
+// await polls ready until it returns true, the limit passes, or a child exits.
 func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func() bool) error {
 	deadline := time.After(limit)
 	for !ready() {
@@ -126,7 +126,7 @@ func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func(
 		case <-ctx.Done():
 			return errStopped
 		case c := <-d.exited:
-			return fmt.Errorf("it takes all nodes to begin with, and %s has ended: %w", c.name, c.exitReason())
+			return fmt.Errorf("startup needs all nodes, but %s has exited: %w", c.name, c.exitReason())
 		case <-deadline:
 			return errWaitTimeout
 		case <-time.After(readyPollInterval):
@@ -135,7 +135,7 @@ func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func(
 	return nil
 }
 
-// joined tells whether r knows all nodes and each shard is served.
+// joined reports whether r sees all nodes as up and all shards as available.
 func (d *devCluster) joined(r *nodeClient) bool {
 	st, err := r.status()
 	if err != nil || len(st.Nodes) < len(d.children) {
@@ -161,9 +161,9 @@ func (d *devCluster) printBanner() {
 	}
 	others := ""
 	if len(ports) > 0 {
-		others = fmt.Sprintf("   (or %s: any node answers for any key)", strings.Join(ports, ", "))
+		others = fmt.Sprintf("   (or %s; any node serves any key)", strings.Join(ports, ", "))
 	}
-	d.printf("\nNodes that run: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
+	d.printf("\nNodes running: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
 		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort), withProgramName(d.target().Troupe("cluster status --watch")))
 }
 
@@ -172,8 +172,8 @@ func (d *devCluster) target() suggest.Target {
 	return suggest.Target{Host: "127.0.0.1", Port: d.children[0].port, Password: d.pass != ""}
 }
 
-// supervise stays until the user stops the cluster or no node is left. One that
-// ends, perhaps because the user wants to see what happens then, is reported.
+// supervise runs until the user stops the cluster or all nodes have exited. The exit of a single node is only reported,
+// because the user may have killed it to observe a failover.
 func (d *devCluster) supervise(ctx context.Context) error {
 	for left := len(d.children); left > 0; {
 		select {
@@ -183,13 +183,13 @@ func (d *devCluster) supervise(ctx context.Context) error {
 			if left--; ctx.Err() != nil {
 				return nil
 			}
-			d.printf("%s has ended: %v. The others go on; to start it again:\n  %s", c.name, c.exitReason(), c.restartCommand())
+			d.printf("%s exited: %v. The other nodes are still running. To restart it:\n  %s", c.name, c.exitReason(), c.restartCommand())
 		}
 	}
-	return errors.New("all nodes have ended")
+	return errors.New("all nodes have exited")
 }
 
-// again is the command that starts the child once more.
+// restartCommand returns the command line that starts the child again.
 func (c *child) restartCommand() string {
 	args := []string{terminal.Program()}
 	for _, arg := range c.cmd.Args[1:] {
@@ -198,21 +198,20 @@ func (c *child) restartCommand() string {
 	return strings.Join(args, " ")
 }
 
-// how tells how a process has ended.
+// exitReason returns the reason why the process exited.
 func (c *child) exitReason() error {
 	if c.err == nil {
-		return errors.New("it has stopped by itself")
+		return errors.New("clean shutdown")
 	}
 	return c.err
 }
 
-// stop tells the children to end and waits for them. Those that take too long, or
-// longer than the user likes (another Ctrl-C), are killed.
+// stop asks the children to shut down and waits for them. It kills them after stopTimeout or on a second Ctrl-C.
 func (d *devCluster) stop() {
 	stopped := make(chan struct{})
 	for _, c := range d.children {
 		if c.done != nil {
-			_ = c.stdin.Close() // it may have ended
+			_ = c.stdin.Close() // the child may have exited already
 		}
 	}
 	go func() {
@@ -240,7 +239,7 @@ func (d *devCluster) stop() {
 	<-stopped
 }
 
-// kill ends at once what has not ended.
+// kill kills the children that are still running.
 func (d *devCluster) kill() {
 	for _, c := range d.children {
 		if c.done == nil {
@@ -249,17 +248,17 @@ func (d *devCluster) kill() {
 		select {
 		case <-c.done:
 		default:
-			d.printf("%s does not stop: it is killed.", c.name)
-			_ = c.cmd.Process.Kill() // it may have ended meanwhile
+			d.printf("%s did not stop; killing it.", c.name)
+			_ = c.cmd.Process.Kill() // the child may have just exited
 		}
 	}
 }
 
-// maxLine bounds a line that is held back until its end is there.
+// maxLine limits how much of an unterminated line is buffered.
 const maxLine = 16 << 10
 
-// prefixed writes lines with the name of the child that they come from. Wait of
-// the child's command ends after its last Write.
+// prefixWriter prefixes each line of a child's output with the child's name. The child's Cmd.Wait returns only after
+// the last Write.
 type prefixWriter struct {
 	d       *devCluster
 	prefix  string

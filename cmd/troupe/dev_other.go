@@ -4,5 +4,5 @@ package main
 
 import "os/exec"
 
-// apart does nothing: there are no process groups here.
+// setProcessGroup does nothing, because this platform has no process groups.
 func apart(*exec.Cmd) {}

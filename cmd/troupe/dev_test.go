@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// portsInARow finds a port that is free, with the ones after it.
+// consecutivePorts returns the first of count consecutive free ports.
 func consecutivePorts(t *testing.T, count int) int {
 	t.Helper()
 	for range 100 {
@@ -32,7 +32,7 @@ func consecutivePorts(t *testing.T, count int) int {
 			return ports[0]
 		}
 	}
-	t.Fatal("no free ports in a row")
+	t.Fatal("no consecutive free ports")
 	return 0
 }
 
@@ -46,18 +46,18 @@ func TestDev(t *testing.T) {
 	go func() {
 		ended <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
 	}()
-	out.await(t, "node-1 | Troupe listens on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
-	out.await(t, "node-2 | Troupe listens on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
-	out.await(t, "Nodes that run: 2.")
-	slots := regexp.MustCompile(`port (\d+) for clients that are made for a Redis Cluster`).FindStringSubmatch(out.String())
+	out.await(t, "node-1 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
+	out.await(t, "node-2 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
+	out.await(t, "Nodes running: 2.")
+	slots := regexp.MustCompile("port (\\d+) for cluster-mode clients").FindStringSubmatch(out.String())
 	if slots == nil {
-		t.Fatalf("the greeting names no port for clients of a Redis Cluster:\n%s", out.String())
+		t.Fatalf("the banner has no cluster-mode port:\n%s", out.String())
 	}
 	number, _ := strconv.Atoi(slots[1])
 	of := &nodeClient{host: "127.0.0.1", port: number}
 	defer of.close()
 	if text, err := of.call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
-		t.Errorf("at that port: %q %v", text, err)
+		t.Errorf("CLUSTER INFO on the cluster-mode port: %q %v", text, err)
 	}
 	for i := range 2 {
 		text, err := runCommand(ctx, "cluster", "status", "--port", strconv.Itoa(port+i))
@@ -82,21 +82,21 @@ func TestDev(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out.await(t, "node-2 has ended: signal: killed. The others go on; to start it again:")
+	out.await(t, "node-2 exited: signal: killed. The other nodes are still running. To restart it:")
 	stop()
 	if err := <-ended; err != nil {
 		t.Errorf("stopped by the user: %v", err)
 	}
 	out.await(t, "node-1 | Stopped.")
 	if strings.Contains(out.String(), "node-1 | Hand") {
-		t.Errorf("there was nobody to hand anything to:\n%s", out.String())
+		t.Errorf("unexpected handoff, although all nodes were stopping:\n%s", out.String())
 	}
 	if _, err := runCommand(context.Background(), "cluster", "status", "--port", strconv.Itoa(port)); err == nil {
-		t.Error("a node is left")
+		t.Error("a node is still running")
 	}
 }
 
-// TestNodesEndWithDev, also if that is killed and can tell them nothing.
+// Nodes exit with `troupe dev`, even if it is killed and cannot notify them.
 func TestNodesExitWithDev(t *testing.T) {
 	port := strconv.Itoa(consecutivePorts(t, 1))
 	var out buffer
@@ -106,7 +106,7 @@ func TestNodesExitWithDev(t *testing.T) {
 	if err := dev.Start(); err != nil {
 		t.Fatal(err)
 	}
-	out.await(t, "Nodes that run: 1.")
+	out.await(t, "Nodes running: 1.")
 	c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 	if err != nil {
 		t.Fatal(err)
@@ -121,15 +121,15 @@ func TestNodesExitWithDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	if v, err := c.Do(testTimeout, "BLPOP", "nothing", "0"); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("the node goes on: %v %v", v, err)
+		t.Errorf("the node is still running: %v %v", v, err)
 	}
 	_ = dev.Wait()
-	// The node writes to its folder until it has ended. It is nobody's child, so it may stay a zombie.
+	// The node writes to its directory until it exits. It is an orphan, so it may remain a zombie.
 	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil || strings.Contains(string(stat), ") Z ") {
 			return
 		} else if time.Now().After(end) {
-			t.Fatalf("the node goes on: %s", stat)
+			t.Fatalf("the node is still running: %s", stat)
 		}
 	}
 }
@@ -138,11 +138,11 @@ func TestDevExitsIfNodeFailsToStart(t *testing.T) {
 	t.Setenv(asProgram, "1")
 	port := consecutivePorts(t, 1)
 	out, err := runCommand(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards", "9999")
-	if err == nil || !strings.Contains(err.Error(), "node-1 has ended: exit status 1") {
+	if err == nil || !strings.Contains(err.Error(), "node-1 has exited: exit status 1") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if !strings.Contains(out, "node-1 | troupe: --shards 9999: give a number") {
-		t.Errorf("the node's own words are missing:\n%s", out)
+	if !strings.Contains(out, "node-1 | troupe: --shards 9999: must be between") {
+		t.Errorf("the node's own error is missing:\n%s", out)
 	}
 }
 
@@ -154,11 +154,11 @@ func TestDevRejectsInvalidFlags(t *testing.T) {
 	defer l.Close()
 	taken := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	for _, c := range []struct{ words, want string }{
-		{"dev --nodes 0", "--nodes 0: give a number from 1 to 32"},
-		{"dev --nodes 33", "--nodes 33: give a number from 1 to 32"},
-		{"dev --port 65535", "--port 65535: a port is a number from 1 to 65535, and 3 in a row are needed"},
-		{"dev --port " + taken, "port " + taken + " is taken: give the first of 3 free ones in a row with --port"},
-		{"dev --nodes x", "--nodes x: give a whole number"},
+		{"dev --nodes 0", "--nodes 0: must be between 1 and 32"},
+		{"dev --nodes 33", "--nodes 33: must be between 1 and 32"},
+		{"dev --port 65535", "--port 65535: needs 3 consecutive ports between 1 and 65535"},
+		{"dev --port " + taken, "port " + taken + " is in use; select the first of 3 consecutive free ports with --port"},
+		{"dev --nodes x", "--nodes x: expected a whole number"},
 	} {
 		if _, err := runCommand(context.Background(), strings.Fields(c.words)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.words, err, c.want)
@@ -166,7 +166,7 @@ func TestDevRejectsInvalidFlags(t *testing.T) {
 	}
 }
 
-// TestDevTellsNodes: what a node is told by `troupe dev`, as far as it can be told.
+// `troupe dev` passes the right flags to each node, and passes the password through the environment.
 func TestDevPassesFlagsToNodes(t *testing.T) {
 	port := consecutivePorts(t, 2)
 	cmd, node := devCommand(), nodeCommand()
@@ -189,7 +189,7 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 		join := regexp.MustCompile(`--join=(127\.0\.0\.1:\d+,127\.0\.0\.1:\d+) `).FindStringSubmatch(line)
 		gossip := regexp.MustCompile(`--gossip-port=(\d+) --actor-port=\d+ --peer-port=\d+ `).FindStringSubmatch(line)
 		if join == nil || gossip == nil || !strings.Contains(join[1], ":"+gossip[1]) {
-			t.Errorf("%s is told: %s", c.name, line)
+			t.Errorf("%s has the arguments %s", c.name, line)
 			continue
 		}
 		joins = append(joins, join[1])
@@ -198,13 +198,13 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 			" --shards=8",
 		} {
 			if !strings.Contains(line, want) {
-				t.Errorf("%s is not told %s: %s", c.name, want, line)
+				t.Errorf("%s lacks %s in %s", c.name, want, line)
 			}
 		}
 	}
 	for _, c := range d.children {
 		if all := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(all, "a b") || !slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
-			t.Errorf("%s must be told the password in its environment, and nobody else: %s", c.name, all)
+			t.Errorf("%s must receive the password only through its environment: %s", c.name, all)
 		}
 	}
 	if len(joins) != 2 || joins[0] != joins[1] || d.pass != "a b" {

@@ -7,6 +7,6 @@ import (
 	"syscall"
 )
 
-// apart gives the child a process group of its own, so that Ctrl-C in the terminal
-// reaches this process only, which then stops its children.
+// setProcessGroup puts the child in its own process group, so that Ctrl-C reaches only this process, which then stops
+// its children.
 func setProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// This file lets a node start from the configuration of a Redis or Valkey other than Redis 7.0. Every directive of
-// Redis 2.8 to 8.8 and of Valkey 8 and 9 is either in force, reported as having no effect, or refused because ignoring
-// it would be unsafe. The names were taken from CONFIG GET on those servers.
+// This file lets a node start from the configuration file of Redis versions other than 7.0, and of Valkey. Every
+// directive of Redis 2.8 to 8.8 and of Valkey 8 and 9 is either applied, reported as having no effect, or rejected
+// because ignoring it would be unsafe. The names were taken from CONFIG GET on those servers.
 
-// directiveAliases maps other names of a directive to the name of our flag.
+// directiveAliases maps alternative names of a directive to the name of its flag.
 var directiveAliases = map[string]string{
 	"loglevel":                          "log-level",
 	"availability-zone":                 "zone",
@@ -47,7 +47,7 @@ var foreignDirectives = []struct {
 		"vset-force-single-threaded-execution", "key-memory-histograms", "lua-enable-deprecated-api",
 		"lazyexpire-nested-arbitrary-keys",
 	}},
-	{reason: "the log may name keys and users whatever this says", names: []string{
+	{reason: "the log may always contain key and user names", names: []string{
 		"hide-user-data-from-log",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
@@ -99,7 +99,7 @@ var foreignValues = map[string]map[string]string{
 	"log-format":         {"legacy": "text", "logfmt": "text"},
 	"repl-diskless-load": {"flush-before-load": "disabled", "flushdb": "disabled"},
 	"maxmemory-policy":   {"allkeys-lrm": "allkeys-lru", "volatile-lrm": "volatile-lru"},
-	// A node always hands its shards over before it stops, which is what these two options ask of Valkey.
+	// A node always hands off its shards before it stops, which is what these two options request in Valkey.
 	"shutdown-on-sigint":  {"safe": "default", "failover": "default"},
 	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
 }
@@ -144,7 +144,7 @@ func addForeignFlags(f *pflag.FlagSet) {
 	}
 }
 
-// keepsLog reports whether the node logs every change to disk. value returns the value of a flag.
+// usesChangeLog reports whether the node logs every change to disk. value returns the value of a flag.
 func usesChangeLog(value func(name string) string) bool {
 	return value("dir") != "" && value("appendonly") == "yes" && value("witness") != "true"
 }

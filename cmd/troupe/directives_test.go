@@ -32,7 +32,7 @@ func TestIneffectiveOptionsAreReported(t *testing.T) {
 	out.await(t, "list-compress-depth")
 }
 
-// TestBootstrapOptions checks the options that only the first node of a cluster can put into force.
+// TestBootstrapOptions checks the options that only the first node of a cluster can apply.
 func TestBootstrapOptions(t *testing.T) {
 	ports := findPorts(t, 4)
 	const node = "--cluster bootstrap-options --console-port 0 --port %d --gossip-port %d --join 127.0.0.1:%d "

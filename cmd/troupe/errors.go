@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// misuse is an error in what was typed: how the command is used is shown with it.
+// usageError is an error in the command line. It is printed with the command's usage.
 type usageError struct {
 	cmd  *cobra.Command
 	text string
@@ -21,7 +21,7 @@ type usageError struct {
 
 func (m *usageError) Error() string { return m.text }
 
-// explain writes an error for the person who typed the command.
+// formatError formats an error for the command-line user.
 func formatError(err error) string {
 	text := "troupe: " + err.Error() + "\n"
 	var m *usageError
@@ -31,13 +31,13 @@ func formatError(err error) string {
 	return text
 }
 
-// typed is a command line, which begins with troupe, as it is to be typed here.
+// withProgramName replaces the leading troupe of a command line with the way this program was invoked.
 func withProgramName(line string) string {
 	return terminal.Program() + strings.TrimPrefix(line, "troupe")
 }
 
-// explainMisuse makes a command and those below it say what is wrong with their
-// words, and which variable of the environment a wrong value is from.
+// installUsageErrors makes cmd and its subcommands explain invalid arguments and flags, and name the environment
+// variable or file that an invalid value came from.
 func installUsageErrors(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(flagError)
 	if check := cmd.Args; check != nil {
@@ -56,24 +56,24 @@ func installUsageErrors(cmd *cobra.Command) {
 	}
 }
 
-// wrongWords says what is wrong with words that are no flags.
+// argsError explains what is wrong with the positional arguments.
 func argsError(cmd *cobra.Command, args []string) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	switch {
 	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
-		return &usageError{cmd, terminal.Quote(args[1]) + ": give one file, and put a flag's value in quotes if it has spaces"}
+		return &usageError{cmd, terminal.Quote(args[1]) + ": expected only one file; quote a flag value that contains spaces"}
 	case wants == "[FILE]":
-		return &usageError{cmd, terminal.Quote(args[0]) + ": node takes flags and a configuration file only"}
+		return &usageError{cmd, terminal.Quote(args[0]) + ": node accepts only flags and a configuration file"}
 	case cmd.HasSubCommands():
 		return &usageError{cmd, "unknown command " + terminal.Quote(args[0]) + suggestCommand(cmd, args[0])}
 	case wants == "":
-		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " takes flags only"}
+		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " accepts only flags"}
 	}
 	return &usageError{cmd, cmd.Name() + ": give " + wants}
 }
 
-// meantCommand finds what a mistyped command may have been, also below other ones: who
-// types `troupe status` looks for `troupe cluster status`.
+// suggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`
+// suggests `troupe cluster status`.
 func suggestCommand(cmd *cobra.Command, word string) string {
 	for level := cmd.Commands(); len(level) > 0; {
 		var names []string
@@ -89,7 +89,7 @@ func suggestCommand(cmd *cobra.Command, word string) string {
 	return ""
 }
 
-// wrongFlag says what is wrong with a flag that could not be read.
+// flagError explains a flag parsing error.
 func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	var value *pflag.InvalidValueError
@@ -108,7 +108,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		return &usageError{cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()), expectedValue(value.GetFlag(), value.Unwrap()))}
 	case errors.As(err, &missing):
 		what, _ := pflag.UnquoteUsage(missing.GetFlag())
-		return &usageError{cmd, fmt.Sprintf("--%s: its %s is missing", missing.GetFlag().Name, what)}
+		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missing.GetFlag().Name, what)}
 	}
 	return &usageError{cmd, err.Error()}
 }
@@ -118,42 +118,42 @@ func flagNames(flags *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// wanted says what a flag takes that could not read its value.
+// expectedValue describes the values that a flag accepts, after a parse error.
 func expectedValue(f *pflag.Flag, err error) string {
 	switch f.Value.Type() {
 	case "int", "uint64", "intSlice":
-		return "give a whole number"
+		return "expected a whole number"
 	case "float64":
-		return "give a number"
+		return "expected a number"
 	case "bool":
-		return "give true or false"
+		return "expected true or false"
 	case "duration":
-		return "give a time such as 500ms, 30s or 5m"
+		return "expected a duration such as 500ms, 30s or 5m"
 	}
 	return err.Error()
 }
 
-// variable is the environment variable of a flag.
+// envName returns the name of a flag's environment variable.
 func envName(flag string) string {
 	return "TROUPE_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// fromVariable is the annotation of flags whose value is from the environment.
+// fromEnvAnnotation marks a flag whose value came from the environment.
 const fromEnvAnnotation = "troupe_from_variable"
 
-// servicePort is what Kubernetes and Docker put into X_PORT for a service named X: for
-// one named troupe, or troupe-gossip, that is the name of a flag's variable.
+// servicePort matches the value that Kubernetes and Docker put in X_PORT for a service named X. For a service named
+// troupe or troupe-gossip, that variable collides with a flag's variable.
 var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 
-// fromEnvironment sets each flag that was not given from its TROUPE_ variable. An empty
-// one gives nothing, as where a file of settings leaves a value out.
+// fromEnvironment sets each unset flag from its TROUPE_ variable. An empty variable counts as unset, because
+// environment files often leave values blank.
 func fromEnvironment(flags *pflag.FlagSet) error {
 	var failed error
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
 		if _, none := f.Annotations[noEnvAnnotation]; none || f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
-			return // images have TROUPE_VERSION
+			return // container images may set TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {
 			var wrong *pflag.InvalidValueError
@@ -163,12 +163,12 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 			failed = fmt.Errorf("environment variable %s=%s: %w", envName(f.Name), terminal.Quote(value), err)
 			return
 		}
-		_ = flags.SetAnnotation(f.Name, fromEnvAnnotation, nil) // the flag is there
+		_ = flags.SetAnnotation(f.Name, fromEnvAnnotation, nil) // the flag exists
 	})
 	return failed
 }
 
-// withOrigins adds to an error that names flags from which variables, or lines of the file, they are.
+// withOrigins appends to an error the environment variables and file lines that set the flags that it mentions.
 func withOrigins(flags *pflag.FlagSet, err error) error {
 	if err == nil {
 		return nil

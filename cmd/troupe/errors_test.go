@@ -13,8 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/version"
 )
 
-// TestMisuse: who mistypes something hears what was meant, how the command is used, and
-// where help is.
+// A usage error says what is wrong or was probably meant, shows the usage, and points to the help.
 func TestUsageErrors(t *testing.T) {
 	for _, c := range []struct{ words, want string }{
 		{"--prot 6400", "unknown flag --prot: did you mean --port?"},
@@ -24,14 +23,14 @@ func TestUsageErrors(t *testing.T) {
 		{"staus", "unknown command staus: did you mean `troupe cluster status`?"},
 		{"clutser status", "unknown command clutser: did you mean `troupe cluster`?"},
 		{"cluster statsu", "unknown command statsu: did you mean `troupe cluster status`?"},
-		{"cluster status now", "now: status takes flags only"},
+		{"cluster status now", "now: status accepts only flags"},
 		{"cluster remove", "remove: give NODE"},
-		{"cluster move 3", "move: give SHARD NODE"},
-		{"redis.conf --save 60 1", "1: give one file, and put a flag's value in quotes"},
-		{"--port", "--port: its port is missing"},
-		{"--port abc", "--port abc: give a whole number"},
-		{"--isolated=perhaps", "--isolated perhaps: give true or false"},
-		{"bench --duration 5", "--duration 5: give a time such as"},
+		{"cluster move 3", "move: expected SHARD NODE"},
+		{"redis.conf --save 60 1", "1: expected only one file; quote a flag value"},
+		{"--port", "--port: missing port"},
+		{"--port abc", "--port abc: expected a whole number"},
+		{"--isolated=perhaps", "--isolated perhaps: expected true or false"},
+		{"bench --duration 5", "--duration 5: expected a duration such as"},
 	} {
 		_, err := runCommand(t.Context(), strings.Fields(c.words)...)
 		if err == nil {
@@ -44,28 +43,28 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// TestVariables: a node reads its flags from the environment, and is not disturbed by
-// what Kubernetes puts there for a Service named troupe, or one of its ports.
+// A node reads its flags from the environment, and ignores the variables that Kubernetes sets for a Service named
+// troupe.
 func TestEnvironmentVariables(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"TROUPE_PORT", "tcp://10.96.3.4:6379", ""},
 		{"TROUPE_GOSSIP_PORT", "udp://10.96.3.4:7946", ""},
 		{"TROUPE_SERVICE_PORT", "6379", ""},
 		{"TROUPE_PORT_6379_TCP_ADDR", "10.96.3.4", ""},
-		{"TROUPE_VERSION", "0.1.0", ""}, // of an image
+		{"TROUPE_VERSION", "0.1.0", ""}, // set by a container image
 		{"TROUPE_PORT", "", ""},
-		{"TROUPE_PORT", "http://x", "environment variable TROUPE_PORT=http://x: give a whole number"},
-		{"TROUPE_ISOLATED", "si", "environment variable TROUPE_ISOLATED=si: give true or false"},
-		{"TROUPE_MAXCLIENTS", "0", "--maxclients 0: give a number from 1 to 1048576 (from the environment: TROUPE_MAXCLIENTS)"},
-		{"TROUPE_MAXMEMORY", "much", "--maxmemory much: give a number of bytes, such as 2gb; 0 is no limit (from the environment: TROUPE_MAXMEMORY)"},
+		{"TROUPE_PORT", "http://x", "environment variable TROUPE_PORT=http://x: expected a whole number"},
+		{"TROUPE_ISOLATED", "si", "environment variable TROUPE_ISOLATED=si: expected true or false"},
+		{"TROUPE_MAXCLIENTS", "0", "--maxclients 0: must be between 1 and 1048576 (from the environment: TROUPE_MAXCLIENTS)"},
+		{"TROUPE_MAXMEMORY", "much", "--maxmemory much: must be a size such as 2gb, or 0 for no limit (from the environment: TROUPE_MAXMEMORY)"},
 		{"TROUPE_MAXMEMORY_POLICY", "all", "--maxmemory-policy all: argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction (from the environment: TROUPE_MAXMEMORY_POLICY)"},
 		{"TROUPE_BIND", "nosuchhost.invalid", "(from the environment: TROUPE_BIND)"},
 	} {
 		t.Run(c.name+"="+c.value, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
 			args, want := []string{"node"}, c.want
-			if want == "" { // all is well, but for the flag that ends it
-				args, want = append(args, "--shards", "0"), "--shards 0: give a number from 1 to 1024"
+			if want == "" { // the variable is valid, so stop the node with an invalid flag
+				args, want = append(args, "--shards", "0"), "--shards 0: must be between 1 and 1024"
 			}
 			if _, err := runCommand(t.Context(), args...); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %q", err, want)
@@ -74,7 +73,7 @@ func TestEnvironmentVariables(t *testing.T) {
 	}
 }
 
-// TestLogLevel: --log-level and CONFIG SET loglevel are one, in Go's words and in Redis's.
+// --log-level and CONFIG SET loglevel control the same level, and accept both Go's and Redis's names.
 func TestLogLevel(t *testing.T) {
 	var out buffer
 	ctx, stop := context.WithCancel(t.Context())
@@ -88,7 +87,7 @@ func TestLogLevel(t *testing.T) {
 	}
 	defer c.Close()
 	for _, step := range []struct {
-		set    string // "": the one at the start
+		set    string // "" keeps the initial level
 		shown  string
 		logged bool
 	}{{"", "warning", false}, {"debug", "debug", true}, {"notice", "notice", false}} {
@@ -101,14 +100,14 @@ func TestLogLevel(t *testing.T) {
 			t.Errorf("loglevel is %v %v, want %s", v, err, step.shown)
 		}
 		if logged := slog.Default().Enabled(ctx, slog.LevelDebug); logged != step.logged {
-			t.Errorf("with %s debug messages are logged: %v", step.shown, logged)
+			t.Errorf("level %s: debug logging enabled = %v", step.shown, logged)
 		}
 	}
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil || !strings.Contains(err.Error(), "--log-level loud: give debug, info or warn") {
+	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil || !strings.Contains(err.Error(), "--log-level loud: expected debug, info or warn") {
 		t.Error(err)
 	}
 }
@@ -121,7 +120,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// TestHelp: of every command it fits a terminal. That of `troupe` is one page.
+// Every command's help fits the width of a terminal, and the top-level help fits on one screen.
 func TestHelp(t *testing.T) {
 	const columns, rows = 80, 24
 	var all func(c *cobra.Command)
@@ -141,7 +140,7 @@ func TestHelp(t *testing.T) {
 			}
 		}
 		if n := strings.Count(out, "\n"); !c.HasParent() && n >= rows {
-			t.Errorf("the first page has %d lines", n)
+			t.Errorf("the top-level help has %d lines", n)
 		}
 	}
 	all(rootCommand())

@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestFewFiles: where a process may have few files open, a node raises the limit if it has
-// the right to, or else has fewer clients and says so. A client that comes is answered.
+// With a low open-file limit, a node raises the limit if it may, and otherwise lowers maxclients and logs that. Every
+// client gets a reply.
 func TestLowOpenFileLimit(t *testing.T) {
 	ports, err := freeport.Find(1)
 	if err != nil {
@@ -57,13 +57,13 @@ func TestLowOpenFileLimit(t *testing.T) {
 			t.Fatalf("client %d of %d: %q %v\n%s", i+1, most, v.Text, err, out.String())
 		}
 	}
-	if low := most < 10000; low != strings.Contains(out.String(), "maxclients is lower than asked for") {
+	if low := most < 10000; low != strings.Contains(out.String(), "maxclients reduced to fit the open file limit") {
 		t.Errorf("maxclients is %d:\n%s", most, out.String())
 	}
 }
 
-// TestConsoleFloodLeavesFiles opens more silent connections to the console than the process may have files. The node must
-// still answer health checks, accept clients and write a snapshot.
+// TestConsoleFloodDoesNotExhaustFiles opens more idle console connections than the open-file limit allows. The node
+// must still answer health checks, accept clients and write a snapshot.
 func TestConsoleFloodDoesNotExhaustFiles(t *testing.T) {
 	ports, err := freeport.Find(2)
 	if err != nil {
@@ -89,7 +89,8 @@ func TestConsoleFloodDoesNotExhaustFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		_, _ = io.WriteString(c, "POST /login HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 100\r\n\r\n{") // it may be evicted already
+		// The connection may already be evicted.
+		_, _ = io.WriteString(c, "POST /login HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 100\r\n\r\n{")
 	}
 	for _, path := range []string{"/health", "/ready", "/metrics"} {
 		r, err := (&http.Client{Timeout: testTimeout}).Get("http://127.0.0.1:" + console + path)

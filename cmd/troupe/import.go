@@ -15,21 +15,16 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
-// importPoll is how often the node is asked how far an import is.
+// importPollInterval is how often the progress of an import is polled.
 const importPollInterval = 100 * time.Millisecond
 
 func importCommand() *cobra.Command {
 	node := &nodeClient{}
 	var confirmer confirmation
 	cmd := &cobra.Command{
-		Use:   "import SOURCE",
-		Short: "Move in from a Redis that keeps running, or from its files",
-		Long: "Makes the cluster a copy of SOURCE; what it had before is removed once all of SOURCE has been read. " +
-			"Meanwhile the node needs disk space for both.\n\n" +
-			"SOURCE is redis://[[user]:password@]host[:port] (rediss:// for TLS): a Redis, or any node of a Redis Cluster. " +
-			"The cluster copies its keys and then follows each change, as a replica does, also after this command has ended. " +
-			"Clients can read here meanwhile, and write after `troupe import switch`.\n\n" +
-			"Or SOURCE is files on this machine: one or more RDB files, an AOF, or an appendonlydir.",
+		Use:     "import SOURCE",
+		Short:   "Import data from a running Redis or from its files",
+		Long:    "Replaces all data in the cluster with that of SOURCE. The existing data is removed only after all of SOURCE has been read, so the node temporarily needs disk space for both.\n\nSOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any node of a Redis Cluster. The cluster copies its keys and then replicates every change, even after this command exits. Clients can read from the cluster during that time, and can write after `troupe import switch`.\n\nSOURCE can also be local files: one or more RDB files, an AOF, or an appendonlydir.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n  troupe import /var/lib/redis/dump.rdb",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -37,7 +32,7 @@ func importCommand() *cobra.Command {
 			m := newImportRun(c, node)
 			switch {
 			case len(args) == 0:
-				return errors.New("name a source: `troupe import redis://HOST:PORT`, or `troupe import dump.rdb`")
+				return errors.New("missing source; run `troupe import redis://HOST:PORT` or `troupe import dump.rdb`")
 			case len(args) == 1 && strings.Contains(args[0], "://"):
 				return m.fromServer(args[0], func() error { return m.confirmReplace(c, &confirmer) })
 			}
@@ -52,34 +47,31 @@ func importCommand() *cobra.Command {
 			return run(newImportRun(c, node))
 		}})
 	}
-	add("status", (*importRun).status, "Say how far the import is", "Says how far the import is. It ends with an error if that has failed.")
-	add("check", (*importRun).check, "Read the source a second time, and compare every key",
-		"Reads every key, value and expiry from the source and from the cluster with ordinary read commands, while the source serves. "+
-			"It ends with an error if any differs.")
-	add("switch", (*importRun).switchOver, "Stop writes at the source, and take them here",
-		"Pauses writes at the source, waits for the last of them, and lets clients write here. The source keeps its keys, and refuses writes from then on, so that none is lost there. "+
-			"So do its replicas. The switch is refused if a failover has replaced the source. "+
-			"Afterwards stop any Sentinels before the source. A restart of a source server lifts its write block.")
-	add("stop", (*importRun).stop, "Stop following, and leave the source as it is",
-		"Ends the import, as REPLICAOF NO ONE does. The cluster keeps what it has and takes writes; so does the source.")
+	add("status", (*importRun).status, "Show the progress of the import", "Shows the progress of the import. Exits with an error if the import has failed.")
+	add("check", (*importRun).check, "Compare every key with the source",
+		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while the source stays online. Exits with an error if any key differs.")
+	add("switch", (*importRun).switchOver, "Stop writes on the source and accept them on the cluster",
+		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop the source. Restarting a source server lifts its write block.")
+	add("stop", (*importRun).stop, "Stop the import and leave the source unchanged",
+		"Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and the source accept writes.")
 	return cmd
 }
 
-// importing is a run of `troupe import`.
+// importRun holds the state of `troupe import`.
 type importRun struct {
 	ctx             context.Context
 	node            *nodeClient
 	out             io.Writer
 	began           time.Time
-	lastProgress    time.Time // when progress was shown last
-	progressVisible bool      // the cursor stands behind that
+	lastProgress    time.Time // when progress was last printed
+	progressVisible bool      // the cursor is at the end of a progress line
 }
 
 func newImportRun(c *cobra.Command, node *nodeClient) *importRun {
 	return &importRun{ctx: c.Context(), node: node, out: c.OutOrStdout(), began: time.Now(), lastProgress: time.Now()}
 }
 
-// ask sends TROUPE IMPORT with these words.
+// call sends TROUPE IMPORT with the given arguments.
 func (m *importRun) call(args ...string) (st upstream.Status, err error) {
 	text, err := m.node.call(append([]string{"TROUPE", "IMPORT"}, args...)...)
 	if err == nil {
@@ -93,7 +85,8 @@ func (m *importRun) printf(format string, args ...any) {
 	fmt.Fprintln(m.out, wrapForTerminal(fmt.Sprintf(format, args...), m.out))
 }
 
-// progress shows a line that the next one replaces, or without a terminal one every few seconds.
+// progress shows a progress line. On a terminal each line replaces the previous one; otherwise it prints one every few
+// seconds.
 func (m *importRun) progress(line string) {
 	const every = 5 * time.Second
 	if m.clearProgress(); terminal.IsTerminal(m.out) {
@@ -112,7 +105,7 @@ func (m *importRun) clearProgress() {
 	}
 }
 
-// await shows what look says of the status, until that is nothing.
+// await polls the status and shows the line that describe returns for it, until that line is empty.
 func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
 	defer m.clearProgress()
 	for {
@@ -131,21 +124,21 @@ func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 		select {
 		case <-time.After(importPollInterval):
 		case <-m.ctx.Done():
-			return st, errors.New("the cluster goes on by itself: see `troupe import status`, or end it with `troupe import stop`")
+			return st, errors.New("the import continues in the background; check it with `troupe import status`, or stop it with `troupe import stop`")
 		}
 	}
 }
 
-// mayReplace asks before keys are removed.
+// confirmReplace asks for confirmation if the import would delete existing keys.
 func (m *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) error {
 	text, err := m.node.call("INFO", "keyspace", "cluster")
 	switch {
 	case err != nil:
 		return err
 	case strings.Contains(text, ":keys="):
-		return confirmer.confirm(c, "The cluster has keys. An import removes all of them.")
-	case strings.Contains(text, "cluster_enabled:1"): // the node counts only its own
-		return confirmer.confirm(c, "An import removes all keys that other nodes of the cluster may have.")
+		return confirmer.confirm(c, "The cluster is not empty. The import will delete all of its keys.")
+	case strings.Contains(text, "cluster_enabled:1"): // the node counts only its own keys
+		return confirmer.confirm(c, "The import will delete any keys on the other nodes of the cluster.")
 	}
 	return nil
 }
@@ -157,13 +150,13 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 	}
 	s, what := &st.Source, st.Source.Product+" "+st.Source.Version
 	if len(s.Masters) > 1 {
-		what = fmt.Sprintf("a cluster of %s with %d masters", what, len(s.Masters))
+		what = fmt.Sprintf("a %s cluster with %d masters", what, len(s.Masters))
 	}
 	if s.Version != "" {
 		m.printf("%s is %s: %s keys in %s MB.", s.Address, what, formatCount(s.Keys), formatCount(s.Memory>>20+1))
 	}
 	if len(s.UnsupportedCommands) > 0 {
-		m.printf("Its clients have used commands that Troupe does not have: %s.", strings.Join(s.UnsupportedCommands, ", "))
+		m.printf("Its clients have used commands that Troupe does not support: %s.", strings.Join(s.UnsupportedCommands, ", "))
 	}
 	if err := confirm(); err != nil {
 		return err
@@ -192,13 +185,13 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 	}
 	if err == nil {
 		m.printWarnings(&st)
-		m.printf("Copied %s keys in %.1f s. The cluster follows each change now, and clients can read here.", formatCount(st.Keys), time.Since(m.began).Seconds())
-		m.printf("Next: `troupe import check` compares the two, `troupe import switch` moves the writes here.")
+		m.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.", formatCount(st.Keys), time.Since(m.began).Seconds())
+		m.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to the cluster.")
 	}
 	return err
 }
 
-// saySkipped names the data of the source that is not imported or may not work, if there is any.
+// printWarnings reports any source data that was skipped or may not work.
 func (m *importRun) printWarnings(st *upstream.Status) {
 	if st.Skipped != "" {
 		m.printf("%s", st.Skipped)
@@ -208,7 +201,7 @@ func (m *importRun) printWarnings(st *upstream.Status) {
 	}
 }
 
-// timeLeft is a sentence about work that began then, "" if there is nothing to say yet.
+// timeLeft returns a sentence that estimates the time remaining, or "" if there is no estimate yet.
 func timeLeft(began time.Time, done, total int64) string {
 	if done == 0 || done >= total || time.Since(began) < time.Second {
 		return ""
@@ -220,19 +213,18 @@ func describeImport(st *upstream.Status) string {
 	from := st.Source.Address
 	switch {
 	case st.Phase == upstream.None:
-		return "No import is under way."
+		return "No import is in progress."
 	case st.Phase == upstream.Failed:
-		return fmt.Sprintf("the import from %s has failed: %s\nIf a replicated command failed, the data here may include "+
-			"part of its transaction or later writes.\nBegin it again, or let clients write here with `troupe import stop`",
+		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe import stop`",
 			from, st.Problem)
 	case st.Phase == upstream.Connecting && st.Verified > 0:
-		return fmt.Sprintf("Receiving and verifying the snapshot of %s: %s keys.", from, formatCount(st.Verified))
+		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, formatCount(st.Verified))
 	case st.Phase == upstream.Connecting && st.Problem != "":
-		return "Trying again: " + st.Problem
+		return "Retrying: " + st.Problem
 	case st.Phase == upstream.Connecting:
-		return "Waiting for the snapshot of " + from + "."
+		return "Waiting for the snapshot from " + from + "."
 	case st.Phase == upstream.Following:
-		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands since.", from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
+		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.", from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
 	}
 	return fmt.Sprintf("Copying from %s: %s of %s keys.", from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
 }
@@ -247,7 +239,7 @@ func (m *importRun) status() error {
 	}
 	m.printWarnings(&st)
 	if m.printf("%s", describeImport(&st)); st.Syncs > 1 || st.Resumes > 0 {
-		m.printf("Broken links that went on where they were: %d. Copies of all keys: %d.", st.Resumes, st.Syncs)
+		m.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
 	}
 	return nil
 }
@@ -261,7 +253,7 @@ func (m *importRun) check() error {
 		case st.Check == nil || st.Check.Done:
 			return ""
 		case st.Check.Keys == 0:
-			return "Reading the source a second time."
+			return "Starting the comparison."
 		}
 		return "Compared " + formatCount(st.Check.Keys) + " keys."
 	})
@@ -269,16 +261,16 @@ func (m *importRun) check() error {
 	case err != nil:
 		return err
 	case c == nil:
-		return errors.New("all keys are being copied again: check after that")
+		return errors.New("a new full sync is in progress; run the check when it has finished")
 	case c.Problem != "":
-		return errors.New("nothing was compared: " + c.Problem)
+		return errors.New("the check could not run: " + c.Problem)
 	case c.Partial:
-		return fmt.Errorf("the check stopped after %s keys that differ; do not switch, but import again:\n  %s",
+		return fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  %s",
 			formatCount(c.Differences), strings.Join(c.Examples, "\n  "))
 	case c.Differences > 0:
-		return fmt.Errorf("%s keys in %d slots differ; do not switch, but import again:\n  %s", formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
+		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s", formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
 	}
-	m.printf("All %s keys are equal, with their values and expiries.", formatCount(st.Check.Keys))
+	m.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
 	return nil
 }
 
@@ -291,7 +283,7 @@ func (m *importRun) switchOver() error {
 		st, err = m.call("SWITCH")
 	}
 	if err == nil {
-		m.printf("Switched, with a pause of writes of %.0f ms. The cluster has all that %s has taken: send its clients here now.", math.Ceil(st.PauseMillis), st.Source.Address)
+		m.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its clients at the cluster now.", math.Ceil(st.PauseMillis), st.Source.Address)
 		m.printf("%s", st.Note)
 	}
 	return err
@@ -300,7 +292,7 @@ func (m *importRun) switchOver() error {
 func (m *importRun) stop() error {
 	_, err := m.call("STOP")
 	if err == nil {
-		m.printf("The cluster follows no source, and takes writes.")
+		m.printf("The import is stopped. The cluster accepts writes.")
 	}
 	return err
 }

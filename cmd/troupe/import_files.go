@@ -19,10 +19,10 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 )
 
-// uploadChunk is how many bytes of files go to the node with one command.
+// uploadChunk is the number of file bytes sent to the node per command.
 const uploadChunk = 256 << 10
 
-// fromFiles replaces the cluster's keys by those of files. confirm is asked once these are known to be there.
+// fromFiles replaces the cluster's keys with those in the files. It calls confirm once the files have been opened.
 func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 	files, err := listFiles(paths)
 	if err != nil {
@@ -37,7 +37,7 @@ func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 		}
 		defer f.Close()
 		files[i].Size = n
-		contents, size = append(contents, io.LimitReader(f, n)), size+n // The AOF of a running server grows.
+		contents, size = append(contents, io.LimitReader(f, n)), size+n // The AOF of a running server keeps growing.
 	}
 	list, err := json.Marshal(files)
 	if err != nil {
@@ -59,7 +59,7 @@ func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 	return nil
 }
 
-// upload sends the node so many bytes of files, and returns when the cluster has their keys.
+// upload sends size bytes of files to the node, and returns when the cluster has loaded them.
 func (m *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
 	defer m.clearProgress()
 	if st, err = m.call("FILES"); err != nil {
@@ -80,7 +80,7 @@ func (m *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 			m.progress(fmt.Sprintf("Loaded %s keys and %s commands.", formatCount(st.Keys), formatCount(st.Applied)))
 			continue
 		}
-		m.progress(fmt.Sprintf("Sent and verified %d %%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))
+		m.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))
 	}
 }
 
@@ -88,7 +88,7 @@ func (m *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	path := file.Name
 	if f, err = os.Open(path); err != nil {
-		return nil, 0, fmt.Errorf("%w: a source is a file, or is written redis://HOST:PORT", err)
+		return nil, 0, fmt.Errorf("%w; the source must be a file or redis://HOST:PORT", err)
 	}
 	head := make([]byte, len("VALKEY"))
 	n, _ := f.ReadAt(head, 0) // an AOF may be empty
@@ -106,13 +106,13 @@ func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	return f, about.Size(), nil
 }
 
-// listFiles returns the files of an AOF in their order if paths is its directory or its manifest, and otherwise paths.
+// listFiles expands an AOF directory or manifest to its files, in order. Any other paths are returned as they are.
 func listFiles(paths []string) (files []upstream.File, err error) {
 	manifest := paths[0]
 	if entries, err := os.ReadDir(manifest); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
 		if len(entries) != 1 {
-			return nil, fmt.Errorf("%s is no appendonlydir with one manifest: name a file in it", manifest)
+			return nil, fmt.Errorf("%s is not an appendonlydir with exactly one manifest; specify a file in it", manifest)
 		}
 		manifest = filepath.Join(manifest, entries[0].Name())
 	}
@@ -127,7 +127,7 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 		return nil, err
 	}
 	if files, err = parseManifest(string(text), filepath.Dir(manifest)); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", manifest, err)
+		return nil, fmt.Errorf("%s is corrupt: %w", manifest, err)
 	}
 	return files, nil
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// openLog gives the node its logger. What it says to people goes to a log file too; with JSON it goes to the log only.
+// openLog sets up the node's logger. Messages for the user are also written to the log file. With the JSON format and
+// no log file, they are logged instead of printed.
 func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 	out, file := cmd.ErrOrStderr(), logFile(cfg.Settings["logfile"])
 	if file != "" {
@@ -39,8 +40,8 @@ func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 		cmd.SetOut(logLines{handler})
 	}
 	if strings.EqualFold(cfg.Settings["syslog-enabled"], "yes") {
-		if system, err := openSyslog(cfg); err != nil { // Redis runs without one too
-			slog.New(handler).Warn("syslog-enabled has no effect: the system's log does not answer", "error", err)
+		if system, err := openSyslog(cfg); err != nil { // as in Redis, this is not fatal
+			slog.New(handler).Warn("cannot connect to syslog; syslog-enabled has no effect", "error", err)
 		} else {
 			handler = slog.NewMultiHandler(handler, system)
 		}
@@ -49,7 +50,7 @@ func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 	return nil
 }
 
-// logFile is the name of a file that is opened for each write, as Redis's is. So logrotate needs no signal.
+// logFile is the path of a log file. As in Redis, the file is reopened for each write, so logrotate needs no signal.
 type logFile string
 
 func (l logFile) open() (*os.File, error) {
@@ -65,7 +66,7 @@ func (l logFile) Write(b []byte) (int, error) {
 	return n, cmp.Or(err, f.Close())
 }
 
-// logLines logs each line that is written to it, whatever the level of the log is.
+// logLines is a writer that logs each line, regardless of the log level.
 type logLines struct{ slog.Handler }
 
 func (l logLines) Write(b []byte) (int, error) {

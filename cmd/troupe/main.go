@@ -1,4 +1,4 @@
-// Command troupe is a node of Troupe, and the tools around it.
+// Command troupe runs a Troupe node, and provides the tools to operate a cluster.
 package main
 
 import (
@@ -16,8 +16,7 @@ import (
 
 func main() {
 	hideSecretArgs()
-	// A reader of the output that has gone, such as tee after Ctrl-C, must not end a node
-	// that is handing its data over.
+	// A closed output pipe, such as tee after Ctrl-C, must not kill a node that is handing off its data.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), shutdownSignals()...)
 	defer stop()
@@ -37,8 +36,7 @@ func main() {
 	}
 }
 
-// endSignals are those that tell a program to end. A terminal that is closed is one, unless
-// the program is to outlive it (nohup).
+// shutdownSignals returns the signals that start a shutdown. They include SIGHUP unless it is ignored, as under nohup.
 func shutdownSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, os.Interrupt}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -47,12 +45,12 @@ func shutdownSignals() []os.Signal {
 	return signals
 }
 
-// root is `troupe`, which does what `troupe node` does.
+// rootCommand returns the `troupe` command. Without a subcommand it behaves like `troupe node`.
 func rootCommand() *cobra.Command {
 	node := nodeCommand()
 	cmd := &cobra.Command{
 		Use:           "troupe",
-		Short:         "A Redis made of actors",
+		Short:         "A distributed, Redis-compatible data store",
 		Version:       version.Line(),
 		Args:          optionalConfigFile,
 		SilenceUsage:  true,
@@ -61,7 +59,7 @@ func rootCommand() *cobra.Command {
 	}
 	cmd.Flags().SetNormalizeFunc(node.Flags().GetNormalizeFunc())
 	cmd.Flags().AddFlagSet(node.Flags())
-	cmd.Flags().BoolP("version", "v", false, "say which version this is")
+	cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(), importCommand(),
 		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
@@ -80,11 +78,11 @@ func rootCommand() *cobra.Command {
 	return cmd
 }
 
-// helpCommand is `troupe help COMMAND`, which does what `troupe COMMAND --help` does.
+// helpCommand returns `troupe help COMMAND`, which is equivalent to `troupe COMMAND --help`.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "help [COMMAND]",
-		Short:  "Explain a command",
+		Short:  "Show help for a command",
 		Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			about, rest, err := c.Root().Find(args)
@@ -102,7 +100,7 @@ func helpCommand() *cobra.Command {
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Say which version this is",
+		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		Run:   func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version.Line()) },
 	}

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for what must come.
+// testTimeout is how long a test waits for something that must happen.
 const testTimeout = 60 * time.Second
 
-// asProgram makes the test binary be troupe, for the children of `troupe dev`.
+// asProgram is the environment variable that makes the test binary act as troupe, for tests that start child processes.
 const asProgram = "TROUPE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Setenv(envName("save"), noSave) // for all nodes of these tests, also those in other processes
-	// The ports that are derived from a random client port may belong to another test.
+	os.Setenv(envName("save"), noSave) // applies to all nodes in these tests, including child processes
+	// Ports derived from a random client port could belong to another test.
 	os.Setenv(envName("cluster-mode-port"), "0")
 	os.Setenv(envName("console-port"), "0")
 	home, err := useTemporaryHome()
@@ -34,8 +34,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// useTemporaryHome keeps the nodes' default cluster secret out of the real home directory. The go command, which some
-// tests run, keeps its caches and settings.
+// useTemporaryHome keeps the nodes' default cluster secret out of the real home directory. It preserves the caches and
+// settings of the go command, which some tests run.
 func useTemporaryHome() (string, error) {
 	for _, name := range []string{"GOCACHE", "GOPATH", "GOENV"} {
 		if value, err := exec.Command("go", "env", name).Output(); err == nil {
@@ -49,7 +49,7 @@ func useTemporaryHome() (string, error) {
 	return home, os.Setenv("HOME", home)
 }
 
-// buffer is output that is read while it is written.
+// buffer collects output that is read concurrently.
 type buffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -67,17 +67,17 @@ func (b *buffer) String() string {
 	return b.buf.String()
 }
 
-// await waits until the output holds the text.
+// await waits until the output contains text.
 func (b *buffer) await(t *testing.T, text string) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !strings.Contains(b.String(), text); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%q does not come:\n%s", text, b.String())
+			t.Fatalf("timed out waiting for %q in:\n%s", text, b.String())
 		}
 	}
 }
 
-// command runs a command line in this process.
+// runCommand runs a command line in this process and returns its output.
 func runCommand(ctx context.Context, args ...string) (string, error) {
 	var out buffer
 	err := runCommandTo(ctx, &out, args...)

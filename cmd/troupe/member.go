@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// memberFlags say how a node takes part in a cluster.
+// memberFlags holds the flags that configure cluster membership.
 type memberFlags struct {
 	server.ClusterConfig
 	isolated, insecure bool
@@ -27,50 +27,39 @@ type memberFlags struct {
 }
 
 func (m *memberFlags) add(f *pflag.FlagSet) {
-	f.StringSliceVar(&m.Join, "join", nil, "`addresses` of nodes to join, with commas\nhost or host:gossip-port; all addresses of a host "+
-		"are tried, again and again, until one answers; without a port, this node's own gossip port and 7946; none: the nodes on this machine")
-	f.IntVar(&m.Expect, "bootstrap-expect", 0, "found a cluster once `n` nodes are there\nall of which are told the same --join and n; "+
-		"0: wait until there is a cluster to join")
-	f.StringVar(&m.Dir, "dir", "", "`folder` for its data and its place in the cluster\nboth are there again when it is started again, "+
-		"also after a crash; none: both end with the process")
-	f.StringVar(&m.Cluster, "cluster", "troupe", "`name` of the cluster; nodes of other names are left alone")
-	f.StringVar(&m.Name, "name", "", "the node's own `name` in the cluster (its address and port)")
-	f.StringVar(&m.Zone, "zone", "", "where the node is, a `name` of a rack or a data centre; shards are spread over zones")
-	f.IntVar(&m.shards, "shards", server.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
-		"no more nodes than that can have keys; with --bootstrap-expect the default is at least four for each node")
-	f.IntVar(&m.ReplicationFactor, "replication-factor", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
-		"CONFIG SET replication-factor changes it", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
-	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
-		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
-	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")
+	f.StringSliceVar(&m.Join, "join", nil, "comma-separated `addresses` of nodes to join\neach is host or host:gossip-port. All addresses of a host are retried until one responds. Without a port, both this node's gossip port and 7946 are tried. By default the node joins other nodes on this machine")
+	f.IntVar(&m.Expect, "bootstrap-expect", 0, "bootstrap a cluster once `n` nodes are present\nall of them need the same --join and n; 0 waits for an existing cluster")
+	f.StringVar(&m.Dir, "dir", "", "`directory` for data and cluster state\nboth survive restarts and crashes; without it they last only as long as the process")
+	f.StringVar(&m.Cluster, "cluster", "troupe", "cluster `name`; nodes with a different cluster name are ignored")
+	f.StringVar(&m.Name, "name", "", "`name` of this node (its address and port)")
+	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
+	f.IntVar(&m.shards, "shards", server.DefaultShards, "`number` of shards in a new cluster, 1 to 1024; it cannot be changed later\nat most this many nodes can serve keys. With --bootstrap-expect, the default is at least four per node")
+	f.IntVar(&m.ReplicationFactor, "replication-factor", 0, fmt.Sprintf("`number` of nodes that store each key in a new cluster, including the primary, 1 to %d (%d)\nCONFIG SET replication-factor changes it later", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
+	f.BoolVar(&m.Witness, "witness", false, "vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of either node. A witness uses about 15 MB and forwards client commands like any other node")
+	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
 	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "replication-factor", "witness", "isolated")
 
-	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
-	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (--port + 1567, so 7946)")
-	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (--port + 2230, so 8609)")
-	f.IntVar(&m.PeerPort, "peer-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
-	setSection(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "peer-port")
+	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\nused by both nodes and clients; the default is the first --bind address")
+	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` for gossip, UDP and TCP (--port + 1567, so 7946)")
+	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` for control messages (--port + 2230, so 8609)")
+	f.IntVar(&m.PeerPort, "peer-port", 0, "`port` for data between nodes (--port + 2350, so 8729)")
+	setSection(f, "Node-to-node addresses", "advertise", "gossip-port", "actor-port", "peer-port")
 
-	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret that all nodes of the cluster share\n"+
-		"only its owner may have access. The default is ~/.troupe/cluster.secret, which is created on first use; "+
-		"a user without a writable home directory gets cluster.secret in --dir")
+	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret shared by all nodes of the cluster\nit must be accessible only to its owner. The default is ~/.troupe/cluster.secret, which is created on first use, or cluster.secret in --dir if there is no writable home directory")
 	f.StringVar(&m.secret, "cluster-secret", "", "the `secret` itself, at least 16 characters (openssl rand -base64 32)")
-	setSection(f, "Authentication between nodes", "cluster-secret-file", "cluster-secret")
+	setSection(f, "Node-to-node authentication", "cluster-secret-file", "cluster-secret")
 
-	f.StringVar(&m.cert, "tls-cert", "", "PEM `file` with this node's certificate, for its --advertise (if that is a name, for its address, too)")
-	f.StringVar(&m.key, "tls-key", "", "PEM `file` with its private key")
-	f.StringVar(&m.ca, "tls-ca", "", "PEM `file` with the authority that has signed the certificates of all nodes; files that are replaced "+
-		"are read again")
-	f.StringVar(&m.tlsName, "tls-name", "", "`name` that the certificates of all nodes are for, in place of their addresses\nfor nodes whose addresses change, such as pods")
-	f.BoolVar(&m.insecure, "insecure", false, "do not encrypt traffic between nodes\n"+
-		"nodes still prove the cluster secret; use it only where nobody else can read or change that traffic")
-	setSection(f, "Encryption between nodes", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
+	f.StringVar(&m.cert, "tls-cert", "", "PEM `file` with this node's certificate; it must cover --advertise and, if that is a name, its IP address")
+	f.StringVar(&m.key, "tls-key", "", "PEM `file` with the certificate's private key")
+	f.StringVar(&m.ca, "tls-ca", "", "PEM `file` with the CA that signed all node certificates; the TLS files are reloaded when they change")
+	f.StringVar(&m.tlsName, "tls-name", "", "`name` to verify in node certificates instead of each node's address\nuse it when addresses change, as with Kubernetes pods")
+	f.BoolVar(&m.insecure, "insecure", false, "do not encrypt traffic between nodes\nnodes still authenticate with the cluster secret. Use it only on a network where the traffic cannot be read or modified")
+	setSection(f, "Node-to-node TLS", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
-var errTLSRequired = errors.New("nodes that speak over a network need --tls-cert, --tls-key and --tls-ca, " +
-	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can read the traffic")
+var errTLSRequired = errors.New("nodes that communicate over a network need --tls-cert, --tls-key and --tls-ca, or --tls-dir with a directory created by `troupe cert`; on a trusted network, pass --insecure instead")
 
-// apply makes the node's configuration of the flags.
+// apply builds the node's cluster configuration from the flags.
 func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
 	if !cmd.Flags().Changed("shards") {
@@ -85,8 +74,8 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 		if err := m.checkIsolated(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
 			return err
 		}
-		// The log depends on the catalog, so a durable standalone node is a cluster of one. Its ports for other nodes stay
-		// on the loopback interface.
+		// The log depends on the catalog, so a durable standalone node is a cluster of one. Its ports for other nodes
+		// stay on the loopback interface.
 		m.Isolated, m.Host = true, "127.0.0.1"
 	}
 	if err := m.check(); err != nil {
@@ -99,9 +88,10 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	ip := net.ParseIP(c.Host)
 	if ip != nil && ip.IsUnspecified() {
 		if len(c.Join) > 0 {
-			return fmt.Errorf("--bind %s: give --advertise, the address at which the other nodes reach this one", cfg.Bind)
+			return fmt.Errorf("--bind %s: also set --advertise to the address at which other nodes can reach this node", cfg.Bind)
 		}
-		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1) // clients from everywhere, nodes on this machine
+		// Accept clients from anywhere, but nodes only from this machine.
+		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1)
 	}
 	if m.cert != "" || m.key != "" || m.ca != "" {
 		if err := m.checkTLSFiles(); err != nil {
@@ -122,23 +112,23 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if c.Isolated { // It keeps the zero Secret, which no other process can prove.
 		return nil
 	}
-	// A node that is told both its gossip port and whom to join does not take part in local discovery.
+	// A node with both --gossip-port and --join does not take part in local discovery.
 	c.Discoverable = len(c.Join) == 0 || !cmd.Flags().Changed("gossip-port")
 	c.Secret, err = m.loadSecret(cmd.Flags())
 	return err
 }
 
 const (
-	// startupQuiet is how long a start may take without a word.
+	// startupQuietPeriod is how long a startup may take before progress is reported.
 	startupQuietPeriod = time.Second
-	// startupAgain is how often the same is said again: that it still goes on.
+	// startupRepeatInterval is how often an unchanged progress message is repeated.
 	startupRepeatInterval = 15 * time.Second
-	// startupPause is the least time between two things that are said.
+	// startupMinInterval is the minimum time between two progress messages.
 	startupMinInterval = time.Second
 )
 
-// startup tells a person what a node waits for, once that takes longer than a start
-// usually does, and every so often that it still does.
+// startupReporter returns a function that prints what a starting node is waiting for. It prints nothing during a fast
+// startup, and periodically repeats a message that has not changed.
 func startupReporter(w io.Writer, now func() time.Time) func(string) {
 	began := now()
 	var last, since time.Time
@@ -152,7 +142,7 @@ func startupReporter(w io.Writer, now func() time.Time) func(string) {
 			fmt.Fprintf(w, "Starting: %s\n", what)
 		case at.Sub(last) >= startupRepeatInterval:
 			last = at
-			fmt.Fprintf(w, "Starting, for %.0f s now: %s\n", at.Sub(since).Seconds(), what)
+			fmt.Fprintf(w, "Still starting after %.0f s: %s\n", at.Sub(since).Seconds(), what)
 		}
 	}
 }

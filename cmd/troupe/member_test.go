@@ -11,8 +11,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestStartupTells: nothing at first, then what is waited for, and every so often that
-// it still is.
+// Startup progress is quiet at first, then shows what the node is waiting for, and repeats that periodically.
 func TestStartupProgress(t *testing.T) {
 	var out buffer
 	at := time.Unix(1000, 0)
@@ -25,12 +24,12 @@ func TestStartupProgress(t *testing.T) {
 		{0, "a", ""},
 		{900 * time.Millisecond, "a", ""},
 		{200 * time.Millisecond, "a", "Starting: a\n"},
-		{200 * time.Millisecond, "b", ""}, // not in one breath
+		{200 * time.Millisecond, "b", ""}, // too soon after the previous message
 		{900 * time.Millisecond, "b", "Starting: b\n"},
 		{14 * time.Second, "b", ""},
-		{2 * time.Second, "b", "Starting, for 16 s now: b\n"},
+		{2 * time.Second, "b", "Still starting after 16 s: b\n"},
 		{14 * time.Second, "b", ""},
-		{1 * time.Second, "b", "Starting, for 31 s now: b\n"},
+		{1 * time.Second, "b", "Still starting after 31 s: b\n"},
 		{1 * time.Second, "a", "Starting: a\n"},
 	} {
 		at = at.Add(c.after)
@@ -42,29 +41,29 @@ func TestStartupProgress(t *testing.T) {
 	}
 }
 
-// TestNodeFlags: what does not go together is said before anything is started.
+// Invalid flags and combinations are rejected with a specific message.
 func TestNodeFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--bootstrap-expect 3":                                 "give --join, too",
-		"--isolated --join 10.0.0.1":                           "leave out --join",
-		"--gossip-port 70000":                                  "--gossip-port 70000: a port is a number",
+		"--bootstrap-expect 3":                                 "--bootstrap-expect requires --join",
+		"--isolated --join 10.0.0.1":                           "--isolated cannot be combined with --join",
+		"--gossip-port 70000":                                  "--gossip-port 70000: must be between 1 and 65535",
 		"--bind 0.0.0.0 --join 10.0.0.1":                       "give --advertise",
-		"--bind 203.0.113.1":                                   "--bind 203.0.113.1: this machine has no such address",
-		"--bind nosuchhost.invalid":                            "--bind nosuchhost.invalid: no address is known by this name",
-		"--bind 127.0.0.1,192.0.2.1":                           "--bind 192.0.2.1: this machine has no such address",
+		"--bind 203.0.113.1":                                   "--bind 203.0.113.1: not an address of this machine",
+		"--bind nosuchhost.invalid":                            "--bind nosuchhost.invalid: cannot resolve this host name",
+		"--bind 127.0.0.1,192.0.2.1":                           "--bind 192.0.2.1: not an address of this machine",
 		"--advertise 192.0.2.1":                                "need --tls-cert",
-		"--cluster-secret short":                               "--cluster-secret: a cluster secret must have 16 to",
+		"--cluster-secret short":                               "--cluster-secret: the cluster secret must be 16 to",
 		"--cluster-secret-file nowhere":                        "nowhere: no such file",
 		"--tls-cert nowhere":                                   "--tls-cert nowhere: no such file",
 		"--tls-cert member_test.go":                            "--tls-key is missing",
-		"--name my,node":                                       "--name my,node: give 1 to 64 letters",
-		"--zone a/b":                                           "--zone a/b: give 1 to 64 letters",
+		"--name my,node":                                       "--name my,node: must be 1 to 64 letters",
+		"--zone a/b":                                           "--zone a/b: must be 1 to 64 letters",
 		"--dir member_test.go":                                 "--dir member_test.go: ",
-		"--advertise nosuchhost.invalid --insecure":            "--advertise nosuchhost.invalid: no address is known",
-		"--isolated --port " + usedPort(t):                     "this port is taken: give another one, or leave --port out",
-		"--shards 0":                                           "--shards 0: give a number from 1 to",
-		"--port 0 --insecure --advertise 192.0.2.1":            "192.0.2.1 is no address of this machine",
-		"--port 0 --join 127.0.0.1 --peer-port " + usedPort(t): "give another one with --peer-port",
+		"--advertise nosuchhost.invalid --insecure":            "--advertise nosuchhost.invalid: cannot resolve",
+		"--isolated --port " + usedPort(t):                     "port is already in use: choose another port",
+		"--shards 0":                                           "--shards 0: must be between 1 and",
+		"--port 0 --insecure --advertise 192.0.2.1":            "192.0.2.1 is not an address of this machine",
+		"--port 0 --join 127.0.0.1 --peer-port " + usedPort(t): "choose another port with --peer-port",
 	} {
 		if out, err := runCommand(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q\n%s", args, err, want, out)
@@ -72,7 +71,7 @@ func TestNodeFlags(t *testing.T) {
 	}
 }
 
-// taken returns a port that somebody listens on.
+// usedPort returns a port that is in use.
 func usedPort(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -83,7 +82,7 @@ func usedPort(t *testing.T) string {
 	return port
 }
 
-// TestClusterFlagsFromEnvironment: each has a variable.
+// Every cluster flag can be set from the environment.
 func TestClusterFlagsFromEnvironment(t *testing.T) {
 	cmd := nodeCommand()
 	for _, flag := range []string{"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca"} {
@@ -110,7 +109,7 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 	}
 }
 
-// TestJoinCanBeStopped: a node that waits for others ends when it is told to.
+// A node that is waiting to join a cluster can be shut down.
 func TestJoinCanBeStopped(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -128,6 +127,6 @@ func TestJoinCanBeStopped(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(testTimeout):
-		t.Fatal("it does not end")
+		t.Fatal("the node did not stop")
 	}
 }

@@ -5,22 +5,21 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 )
 
-// metricsCommand is `troupe metrics`. It asks no node.
+// metricsCommand returns `troupe metrics`, which does not connect to a node.
 func metricsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "metrics",
-		Short: "Write a dashboard for Grafana, or alerting rules for Prometheus",
-		Long: "Each node answers /metrics at the port of its page, 9121 by default: let Prometheus scrape all of them as one job.\n" +
-			"Dashboards and rules for redis_exporter work as they are. These add what only Troupe has: shards, copies, its own alerts.",
+		Use:     "metrics",
+		Short:   "Print a Grafana dashboard or Prometheus alerting rules",
+		Long:    "Each node serves /metrics on its console port, 9121 by default. Configure Prometheus to scrape all nodes as one job.\nDashboards and rules for redis_exporter work unchanged. These commands add what is specific to Troupe: shards, replicas and alerts.",
 		Example: "  troupe metrics dashboard > troupe.json\n  troupe metrics rules > /etc/prometheus/troupe.yml",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use: "dashboard", Short: "Write a dashboard that Grafana imports, as JSON", Args: cobra.NoArgs,
+		Use: "dashboard", Short: "Print a Grafana dashboard as JSON", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return metrics.Dashboard(c.OutOrStdout()) },
 	}, &cobra.Command{
-		Use: "rules", Short: "Write a file for rule_files of Prometheus", Args: cobra.NoArgs,
+		Use: "rules", Short: "Print a Prometheus rule file", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return metrics.Rules(c.OutOrStdout()) },
 	})
 	return cmd

@@ -23,31 +23,7 @@ import (
 	"github.com/troupedb/troupe/gateway/gcpolicy"
 )
 
-const nodeHelp = `Starts a node and serves Redis clients until it is told to stop (Ctrl-C or SIGTERM). Then it hands
-its data over to the other nodes first, or the last one saves it in dump.rdb, which the next node that
-founds a cluster in its folder reads. A second Ctrl-C ends it at once.
-
-On one machine a user's nodes find each other and are one cluster: start as many as you like, without flags.
-Nodes prove to each other that they have the same cluster secret, by default that in ~/.troupe/cluster.secret.
-Over a network they join only those that they are told of, and encrypt what they say to each other.
-These three, one on each machine, found a cluster as soon as all of them are there:
-
-    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once
-    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3
-    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe
-    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1
-
-One that comes later gives --join too, and no --bootstrap-expect. Any node answers for all keys, and
-` + "`troupe cluster status`" + ` shows how the cluster is. Most of the nodes that vote (at most five do) must be up.
-With --dir a cluster whose nodes were all stopped or killed comes back by itself, with all keys, in whatever order they start;
-without, it is founded anew.
-
-FILE is a redis.conf. The node names each directive that has no effect here, and does not start with one that would be
-unsafe to ignore. Each flag below is a directive too, and each setting of CONFIG GET is a flag. With a file the node
-works in its dir, and ignores SIGHUP.
-
-Each flag can also be given as an environment variable, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags overrule
-variables, and these the file.`
+const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off its data to the\nother nodes. The last node saves the data to dump.rdb instead, which is loaded when a new cluster is bootstrapped\nin that directory. A second Ctrl-C exits immediately.\n\nNodes started by the same user on one machine form a cluster automatically, without any flags. Nodes authenticate\neach other with a shared cluster secret, by default the one in ~/.troupe/cluster.secret. Across a network, they\njoin only the addresses in --join, and they encrypt their traffic. In this example, three nodes on separate machines\nbootstrap a cluster as soon as all of them are running:\n\n    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once\n    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3\n    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe\n    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1\n\nTo add a node later, start it with --join but without --bootstrap-expect. Any node serves any key, and\n`troupe cluster status` shows the cluster's health. A majority of the voters (at most five nodes vote) must be up.\nWith --dir, a cluster whose nodes were all stopped or killed recovers automatically with all its keys, in whatever\norder the nodes start. Without --dir, they bootstrap a new cluster.\n\nFILE is a redis.conf. The node reports each directive that has no effect, and refuses to start if one would be\nunsafe to ignore. Every flag below is also a directive, and every CONFIG GET setting is also a flag. With a file,\nthe node uses dir as its working directory and ignores SIGHUP.\n\nFlags can also be set as environment variables, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags override\nvariables, and variables override the file."
 
 func nodeCommand() *cobra.Command {
 	cfg := server.DefaultConfig()
@@ -56,57 +32,53 @@ func nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken. "+
-		"The defaults of the node's other ports follow the port that it takes")
-	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
-	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` makes --port one for clients of a Redis Cluster, too")
-	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
-	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
-	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "`number` of clients at most")
-	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "`bytes` of data that this node may hold, such as 2gb\n0 is no limit. "+
-		"The default is at most 70 % of the container's memory limit, or 0 if there is none. CONFIG SET changes it on all nodes")
-	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "`which` keys go when there is no more room\nnoeviction: none, writes are refused; "+
-		"allkeys- or volatile- (those that expire) with lru, lfu or random; volatile-ttl")
+	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nif the default is in use, the node takes the next free port. The defaults of the other ports are derived from this one")
+	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients (--port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
+	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` also puts --port in cluster mode")
+	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nseparate several with commas or spaces. 0.0.0.0 means all interfaces, and a leading - marks an address as optional")
+	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must send with AUTH")
+	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "maximum `number` of clients")
+	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "memory limit for this node's data in `bytes`, such as 2gb\n0 means no limit. The default is at most 70% of the container's memory limit, or 0 if there is none. CONFIG SET changes it on all nodes")
+	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "eviction `policy` at maxmemory\nnoeviction refuses writes. The others are allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random and volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
-	f.StringVar(&n.save, "save", config.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
-		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
-	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nthe default is --port + 2742; 0: none")
-	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
+	f.StringVar(&n.save, "save", config.DefaultSave, "save points for dump.rdb, as pairs of `seconds changes`\nthe file is in the working directory. The last node of a cluster also writes it on shutdown, and the node that bootstraps a cluster loads it. \"\" disables all of this. With --dir, save points apply only if this flag is set or --appendonly is no")
+	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` for the web console, /metrics, /health and /ready\nthe default is --port + 2742; 0 disables it")
+	f.StringVar(&n.level, "log-level", "warn", "log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
 	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	setSection(f, "Watching", "console-port", "log-level")
-	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change at once, no only saves dump.rdb\n"+
-		"the default is yes with --dir and no without; yes without --dir uses the working directory")
-	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
+	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change to disk; no only saves dump.rdb\nthe default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
+	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "fsync `policy` for the log: always, everysec or no (everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
-	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0 it is the only way in",
-		"unixsocketperm", "its permissions, an octal `mode` such as 770 (by the umask)")
+	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
+		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (from the umask)")
 	addUserFlags(f, &cfg)
 	addTLSFlags(f, &cfg, &n.member)
 	n.member.add(f)
 	addServiceFlags(f, n)
-	f.BoolVar(&n.child, childFlag, false, "started by `troupe dev`, which greets for all nodes and ends them")
-	_ = f.MarkHidden(childFlag) // it is there
+	f.BoolVar(&n.child, childFlag, false, "set by `troupe dev`, which prints the banner and stops the nodes")
+	_ = f.MarkHidden(childFlag) // the flag exists
 	addOtherSettings(f, &cfg)
 	return cmd
 }
 
-// addServiceFlags adds the flags for a node that runs as a service, or behind other addresses.
+// addServiceFlags adds the flags for running a node as a service or behind NAT.
 func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 	addSettings(f, n.cfg, "Watching",
-		"logfile", "`file` for the log, in place of standard error\nit is opened for each line, so logrotate needs no signal",
-		"log-format", "`form` of the log: text or json (text)",
-		"pidfile", "`file` that has the number of the node's process while it runs",
+		"logfile", "log `file`, instead of standard error\nit is reopened for each line, so logrotate needs no signal",
+		"log-format", "log `format`: text or json (text)",
+		"pidfile", "`file` to write the process ID to",
 		"daemonize", "`yes` runs the node in the background")
-	addSettings(f, n.cfg, "Addresses for clients, behind Docker or NAT",
-		"cluster-announce-ip", "`address` that clients of a Redis Cluster or of Sentinel are told (that of --advertise)",
-		"cluster-announce-hostname", "`name` that they are told with --cluster-preferred-endpoint-type hostname",
-		"cluster-announce-port", "`port` that clients of a Redis Cluster are told (--cluster-mode-port)",
-		"replica-announce-port", "`port` that clients of Sentinel are told (--port)")
-	f.BoolVar(&n.daemon, daemonFlag, false, "started by daemonize")
+	addSettings(f, n.cfg, "Announced addresses (for Docker or NAT)",
+		"cluster-announce-ip", "`address` announced to cluster-mode and Sentinel clients (--advertise)",
+		"cluster-announce-hostname", "host `name` announced with --cluster-preferred-endpoint-type hostname",
+		"cluster-announce-port", "`port` announced to cluster-mode clients (--cluster-mode-port)",
+		"replica-announce-port", "`port` announced to Sentinel clients (--port)")
+	f.BoolVar(&n.daemon, daemonFlag, false, "set by --daemonize")
 	f.Lookup(daemonFlag).Hidden = true
 }
 
-// runNode returns when the node has ended. It calls started each time that it begins to serve.
+// runNode runs the node until it shuts down. It calls started each time the node starts serving, which happens again
+// after an in-process restart.
 func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config, *server.Gateway)) error {
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
@@ -114,10 +86,10 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 	}
 	var err error
 	if cfg.ContainerMemory, err = server.ContainerMemoryLimit(); err != nil {
-		cfg.Logger.Warn("the container's memory limit is unknown, so maxmemory has no default: set --maxmemory", "error", err)
+		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory", "error", err)
 	}
-	// Event loops keep their processors while they wait, so the rest of the program, the
-	// collector too, has as many beside them as without.
+	// Event loops hold on to their Ps while they wait, so GOMAXPROCS is raised below by one per loop. This leaves the
+	// usual number for the rest of the program, including the garbage collector.
 	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
@@ -128,14 +100,14 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 	cfg.Notify, cfg.Progress = withSystemdStatus(cfg.Notify), withSystemdStatus(cfg.Progress)
 	for restart := true; restart; {
 		g, err := server.Join(cmd.Context(), cfg)
-		if errors.Is(err, context.Canceled) { // it was told to end before it served
+		if errors.Is(err, context.Canceled) { // shutdown was requested during startup
 			break
 		}
 		if err != nil {
 			return err
 		}
 		started(&cfg, g)
-		notifySystemd("READY=1\nSTATUS=It serves clients.")
+		notifySystemd("READY=1\nSTATUS=Serving clients.")
 		gc := gcpolicy.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
 		waitForShutdown(cmd.Context(), g)
 		gc.Stop()
@@ -170,28 +142,28 @@ func stopNode(g *server.Gateway) error {
 	case <-stopped:
 		return nil
 	case <-time.After(stalledStopTimeout):
-		return fmt.Errorf("this node cannot stop cleanly, because %s: start it again", stall.Description)
+		return fmt.Errorf("this node cannot shut down cleanly, because %s; restart it", stall.Description)
 	}
 }
 
-// whyAnew says why a node starts anew.
+// restartReason returns the message that explains an in-process restart.
 func restartReason(cfg *server.Config) string {
 	if cfg.Cluster.Witness {
-		return "All nodes that kept keys have ended: this witness waits for the next ones."
+		return "All data nodes have stopped. This witness is waiting for new ones."
 	}
-	return "This node did not answer for a while, so others have taken over its keys: it starts anew, without any. Nothing was lost."
+	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining empty. No data was lost."
 }
 
-// welcome says where the node is, and what to do with it.
+// printStarted prints the node's addresses, followed by the banner unless the node is a child of `troupe dev`.
 func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Gateway, child bool) {
 	at := strings.Join(listenAddresses(g.ListenInfo()), ", ")
-	fmt.Fprintf(cmd.OutOrStdout(), "Troupe listens on %s with %d shards.\n", at, len(g.Node.Env.Shards))
+	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", at, len(g.Node.Env.Shards))
 	if !child {
 		printBanner(cmd.OutOrStdout(), g, cfg)
 	}
 }
 
-// addresses returns all at which a node listens for plain clients.
+// listenAddresses returns the addresses on which the node accepts standalone (not cluster-mode) clients.
 func listenAddresses(l server.ListenInfo) (all []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
@@ -207,12 +179,12 @@ func listenAddresses(l server.ListenInfo) (all []string) {
 	return all
 }
 
-// insistAfter is from when on another Ctrl-C is meant as one: some shells and tools send
+// forceShutdownDelay is how long after the first Ctrl-C a second one is ignored, because some shells and tools deliver
 // a signal twice.
 const forceShutdownDelay = time.Second
 
-// awaitEnd returns when the node is to end: a signal or SHUTDOWN makes it hand its shards
-// to others first. Another Ctrl-C, but no other signal, ends that at once.
+// waitForShutdown returns when the node is ready to stop. A signal or SHUTDOWN first makes the node hand off its
+// shards. A second Ctrl-C, but no other signal, cuts the handoff short.
 func waitForShutdown(ctx context.Context, g *server.Gateway) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
@@ -235,7 +207,7 @@ func waitForShutdown(ctx context.Context, g *server.Gateway) {
 			return
 		case <-cancelled:
 			cancelled = nil
-			why := context.Cause(ctx) // it names a signal in its text only
+			why := context.Cause(ctx) // the cause identifies the signal only in its text
 			shutdown(errors.Is(why, errDevExited), strings.Contains(why.Error(), os.Interrupt.String()))
 		case s := <-signals:
 			shutdown(s == os.Interrupt && g.ShutdownElapsed() > forceShutdownDelay, s == os.Interrupt)
@@ -243,7 +215,7 @@ func waitForShutdown(ctx context.Context, g *server.Gateway) {
 	}
 }
 
-// greet tells a person what to do with a node that has started.
+// printBanner prints how to connect to, monitor and stop a node that has just started.
 func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 	addr := g.Addr()
 	host := addr.IP.String()
@@ -251,7 +223,7 @@ func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 		host = "127.0.0.1"
 	}
 	if !cfg.PortExplicit && addr.Port != cfg.Port {
-		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
+		fmt.Fprintf(w, "  Port %d is in use, so this node took the next free port.\n", cfg.Port)
 	}
 	command := terminal.StyleOf(w).Bold
 	target, l := g.Target(), g.ListenInfo()
@@ -279,7 +251,7 @@ func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
 	if !target.Password && l.Remote && !byCertificate {
-		fmt.Fprintln(w, "  No password is set, so clients on other machines are refused (protected mode): CONFIG SET requirepass sets one.")
+		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG SET requirepass.")
 	}
 	stop := "Ctrl-C"
 	if g.Server.Config.Value("daemonize") == "yes" {
@@ -288,7 +260,7 @@ func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 	fmt.Fprintf(w, "  Stop:     %s\n", stop)
 }
 
-// forClusterClients tells at which port a node is one of a Redis Cluster.
+// clusterModeHint returns the banner line for the cluster-mode port.
 func clusterModeHint(port int) string {
-	return fmt.Sprintf("port %d for clients that are made for a Redis Cluster", port)
+	return fmt.Sprintf("port %d for cluster-mode clients", port)
 }

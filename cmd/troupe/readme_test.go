@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// TestReadmeTellsWhatWorks: the commands in README's table of what works are there.
+// Every command in the README's table of supported commands exists.
 func TestReadmeCommandsExist(t *testing.T) {
 	text, err := os.ReadFile("../../README.md")
 	if err != nil {
@@ -38,13 +38,13 @@ func TestReadmeCommandsExist(t *testing.T) {
 					info = info.Sub(args[1])
 				}
 				if info == nil {
-					t.Errorf("README says that %s works", words)
+					t.Errorf("the README lists %s, which does not exist", words)
 				}
 				looked++
 			}
 		}
 	}
 	if looked < 20 {
-		t.Errorf("the table names %d commands only", looked)
+		t.Errorf("the table lists only %d commands", looked)
 	}
 }

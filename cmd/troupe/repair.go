@@ -14,14 +14,12 @@ func repairCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "repair",
-		Short: "Save what can be saved of damaged data on a disk",
-		Long: "A node whose --dir has damaged files does not start, as keys would be missing or wrong. If there is no better copy, say\n" +
-			"this: it leaves out what does not read, after it has told how much that is. The damaged files stay there under\n" +
-			"another name. The node must not be running.",
-		Args: cobra.NoArgs,
+		Short: "Salvage data from a corrupt data directory",
+		Long:  "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. If you have no better\ncopy of the data, this command reports how much is unreadable and, after confirmation, discards that part. The corrupt\nfiles are kept under another name. The node must not be running.",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dir == "" {
-				return errors.New("give --dir, the folder of the node")
+				return errors.New("--dir is required; set it to the node's data directory")
 			}
 			if err := requireLocalPath(dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
@@ -31,24 +29,24 @@ func repairCommand() *cobra.Command {
 				return err
 			}
 			if len(found) == 0 {
-				fmt.Fprintf(c.OutOrStdout(), "Nothing is damaged in %s.\n", dir)
+				fmt.Fprintf(c.OutOrStdout(), "No corruption found in %s.\n", dir)
 				return nil
 			}
 			var report strings.Builder
 			for _, d := range found {
-				fmt.Fprintf(&report, "%s is damaged: %s.\n", d.File, d.Description)
+				fmt.Fprintf(&report, "%s is corrupt: %s.\n", d.File, d.Description)
 			}
-			if err := confirmer.confirm(c, report.String()+"The rest can be saved."); err != nil {
+			if err := confirmer.confirm(c, report.String()+"The remaining data can be salvaged."); err != nil {
 				return err
 			}
 			if _, err := server.Repair(dir, false); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%sThe rest is saved: the node can be started again.\n", report.String())
+			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged. You can start the node again.\n", report.String())
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "`folder` that the node was started with")
+	cmd.Flags().StringVar(&dir, "dir", "", "the node's data `directory`")
 	confirmer.addFlag(cmd)
 	return cmd
 }

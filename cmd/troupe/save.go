@@ -10,21 +10,22 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 )
 
-// noSave is --save "" as an environment variable says it, where an empty one says nothing. It is how Redis's files of
-// settings write that.
+// noSave is how an environment variable expresses --save "", because an empty variable counts as unset. redis.conf uses
+// the same spelling.
 const noSave = `""`
 
-// dumpName is Redis's name for the file.
+// dumpName is Redis's default name for the snapshot file.
 const dumpName = "dump.rdb"
 
-// keepKeys configures where and when the node saves snapshots. dir is --dir, and given reports whether --save was set.
+// configureSnapshots configures where and when the node saves snapshots. dir is --dir, and given reports whether --save
+// was set.
 func configureSnapshots(cfg *server.Config, dir, save string, given bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
 	}
 	if _, ok := config.ParseSavePoints(save); !ok {
-		return fmt.Errorf(`--save %s: give pairs of seconds and changes, such as "300 100 60 10000", or "" for none`, terminal.Quote(save))
+		return fmt.Errorf(`--save %s: expected pairs of seconds and changes, such as "300 100 60 10000", or "" for none`, terminal.Quote(save))
 	}
 	cfg.Dump.Load = save != ""
 	if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
@@ -37,24 +38,24 @@ func configureSnapshots(cfg *server.Config, dir, save string, given bool) error 
 	cfg.Dump.NoLog = false
 	dir, err := filepath.Abs(dir) // Without --dir, this is the working directory.
 	if err != nil {
-		return fmt.Errorf("find the working folder, for %s: %w", dumpName, err)
+		return fmt.Errorf("find the working directory for %s: %w", dumpName, err)
 	}
 	cfg.Dump.Dir, cfg.Dump.Save = dir, save
 	return nil
 }
 
-// whereKeysAre says what becomes of the keys when the node ends.
+// describePersistence returns the banner text that says what happens to the data when the node stops.
 func describePersistence(cfg *server.Config) string {
 	switch {
 	case cfg.Cluster != nil && cfg.Cluster.Witness:
-		return "none: a witness votes, and forwards what clients ask for to the nodes that keep keys"
+		return "none; a witness only votes, and forwards client commands to the data nodes"
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
-		return "kept in " + cfg.Cluster.Dir
+		return "persisted in " + cfg.Cluster.Dir
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
-		return "saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + ", which a node reads that comes back alone; a crash loses what has " +
-			"changed since, and one of several nodes its part. --appendonly yes keeps all"
+		return "saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + ", which is loaded only if this node restarts alone. A crash loses later changes, " +
+			"or this node's share of the keys in a multi-node cluster. Use --appendonly yes for durability"
 	case cfg.Dump.Save == "":
-		return "in memory only, gone with the last node; --dir keeps it"
+		return "in memory only, lost when the last node stops; use --dir to persist it"
 	}
-	return "in memory, saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + " when the last node ends; --dir keeps more"
+	return "in memory, saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + " when the last node stops; use --dir to survive crashes"
 }

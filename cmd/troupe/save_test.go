@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestKeysAreThereAgain: a person who starts a node, ends it and starts it again has the keys.
+// Keys survive a restart through dump.rdb, and --save "" leaves the file untouched.
 func TestKeysSurviveRestart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	port := strconv.Itoa(consecutivePorts(t, 1))
@@ -44,8 +44,8 @@ func TestKeysSurviveRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	run("--save", "")
-	run() // as all tests of this package do
+	run() // saving is disabled by TestMain
 	if after, err := os.Stat(dumpName); err != nil || !after.ModTime().Equal(before.ModTime()) {
-		t.Errorf("a node with --save \"\" has changed the file: %v", err)
+		t.Errorf(`a node with --save "" modified the file: %v`, err)
 	}
 }

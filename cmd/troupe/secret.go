@@ -21,7 +21,7 @@ func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret auth.Secret, err 
 	flag := value
 	switch {
 	case value.Changed && file.Changed && inFile(value) == inFile(file):
-		return secret, errors.New("--cluster-secret and --cluster-secret-file: give one of them")
+		return secret, errors.New("--cluster-secret and --cluster-secret-file cannot be combined")
 	case value.Changed && (!file.Changed || inFile(file)):
 		secret, err = auth.Parse(m.secret)
 	case file.Changed:

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// startProcess runs the program with the given home directory, and with no other environment.
+// startProcess runs the program with the given home directory and an otherwise empty environment.
 func startProcess(t *testing.T, home string, format string, args ...any) (*exec.Cmd, *buffer) {
 	t.Helper()
 	out := &buffer{}
@@ -28,8 +28,8 @@ func startProcess(t *testing.T, home string, format string, args ...any) (*exec.
 	return cmd, out
 }
 
-// A node of another user does not join, whether it searches this machine or is pointed at the cluster. It does join
-// once it has the file that the error names. Meanwhile the process list does not show the password.
+// Another user's node cannot join, either by local discovery or with --join, until it has a copy of the secret file
+// that the error names. The process list does not show the password.
 func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	t.Parallel()
 	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
@@ -85,7 +85,7 @@ func TestSecretSpan(t *testing.T) {
 	}
 }
 
-// clientPortWithFreeDefaults returns a free port whose derived ports are free as well.
+// clientPortWithFreeDefaults returns a free port whose derived ports are also free.
 func clientPortWithFreeDefaults(t *testing.T) int {
 search:
 	for {

@@ -15,17 +15,17 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 )
 
-// nodeStart is what the flags of a node say.
+// nodeOptions holds the flag values of `troupe node`.
 type nodeOptions struct {
 	cfg         *server.Config
 	member      memberFlags
 	level, save string
 	appendOnly  yesNo
-	// child and daemon tell that `troupe dev` or daemonize has started this process.
+	// child and daemon are set if `troupe dev` or daemonize, respectively, started this process.
 	child, daemon bool
 }
 
-// run starts a node, with the configuration file that args may name, and returns when it has ended.
+// run starts a node, with the optional configuration file in args, and returns when the node has stopped.
 func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 	cfg, flags, hasFile := n.cfg, cmd.Flags(), len(args) > 0
 	var notes []string
@@ -43,7 +43,7 @@ func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 		}
 		notes = append(notes, flagOrigin(flags.Lookup("daemonize"))+" has no effect: "+foregroundReason())
 	}
-	if hasFile || n.daemon { // a service, not a try in a terminal
+	if hasFile || n.daemon { // running as a service, not interactively
 		signal.Ignore(syscall.SIGHUP)
 	}
 	if err := readSecrets(flags, cfg); err != nil {
@@ -62,7 +62,7 @@ func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 		cmd.SetContext(withParentLifetime(cmd.Context(), cmd.InOrStdin()))
 	}
 	if err = n.serve(cmd); err != nil && cfg.Settings["logfile"] != "" {
-		cfg.Logger.Error("the node cannot start", "error", err)
+		cfg.Logger.Error("node failed to start", "error", err)
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (n *nodeOptions) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) 
 	m := &n.member
 	if m.Dir == "" && flags.Changed("appendonly") && bool(n.appendOnly) {
 		if m.Dir, err = os.Getwd(); err != nil {
-			return fmt.Errorf("find the working directory, for --appendonly yes: %w", err)
+			return fmt.Errorf("find the working directory for --appendonly yes: %w", err)
 		}
 	}
 	if m.Dir != "" && (hasFile || m.isolated) {
@@ -99,11 +99,10 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
 	at, ok := config.LogLevel(strings.ToLower(n.level))
 	if !ok {
-		return fmt.Errorf("--log-level %s: give debug, info or warn, or Redis's words: verbose, notice, warning", terminal.Quote(n.level))
+		return fmt.Errorf("--log-level %s: expected debug, info or warn, or a Redis level: verbose, notice or warning", terminal.Quote(n.level))
 	}
 	if cfg.Settings["replicaof"] != "" {
-		return fmt.Errorf("--replicaof %s: a node does not start as a replica, as each start would replace the keys of its whole cluster; "+
-			"`troupe import` follows a Redis, and --join makes the node part of a cluster", cfg.Settings["replicaof"])
+		return fmt.Errorf("--replicaof %s is not supported, because every start would replace all keys in the cluster; use `troupe import` to replicate from Redis, or --join to add this node to a cluster", cfg.Settings["replicaof"])
 	}
 	cfg.Level = new(slog.LevelVar)
 	cfg.Level.Set(at)
@@ -121,11 +120,11 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 		return err
 	}
 	err := configureSnapshots(cfg, n.member.Dir, n.save, flags.Changed("save"))
-	cfg.Dump.Load = cfg.Dump.Load || inFile(flags.Lookup("save")) // Redis reads its file without save points too
+	cfg.Dump.Load = cfg.Dump.Load || inFile(flags.Lookup("save")) // Redis loads its snapshot even without save points
 	return err
 }
 
-// serve runs the node, and tells those who wait for it.
+// serve runs the node. It writes the pidfile, prints the banner, and signals readiness to a daemonizing parent.
 func (n *nodeOptions) serve(cmd *cobra.Command) error {
 	pid, progress := &pidFile{cfg: n.cfg}, n.cfg.Progress
 	defer pid.remove()

@@ -34,7 +34,7 @@ func completeSuggestions(cmd *cobra.Command) {
 	}
 }
 
-// targetOf returns the node that the flags of remote.addFlags name.
+// targetOf returns the node that the flags of nodeClient.addFlags select.
 func targetOf(flags *pflag.FlagSet) suggest.Target {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	port, _ := flags.GetInt("port") // The flag exists and is an integer.
@@ -61,7 +61,7 @@ func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
 	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
 	needsCert := auth == "" || auth == "yes"
 	switch tlsDir = absolute(tlsDir); {
-	case tlsDir == "" && needsCert: // As in Redis, one authority usually signs the certificates of nodes and clients.
+	case tlsDir == "" && needsCert: // As in Redis, one CA usually signs the certificates of both nodes and clients.
 		return suggest.Files{
 			CACert: absolute(cfg.Settings["tls-ca-cert-file"]),
 			Cert:   absolute(cfg.Settings["tls-cert-file"]), Key: absolute(cfg.Settings["tls-key-file"]),

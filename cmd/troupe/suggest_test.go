@@ -28,8 +28,8 @@ import (
 
 const suggestPassword = "never-printed"
 
-// paste runs a command line as a person would, and types the password when it is asked for. It ends commands that
-// run until Ctrl-C after their first output.
+// paste runs a command line as a user would, and enters the password when prompted. It stops commands that run until
+// Ctrl-C after their first output.
 func paste(t *testing.T, line string) (string, error) {
 	t.Helper()
 	typing := strings.NewReader(suggestPassword + "\n")
@@ -57,7 +57,7 @@ func paste(t *testing.T, line string) (string, error) {
 	cmd.SetErr(&out)
 	err := cmd.ExecuteContext(ctx)
 	if strings.Contains(fmt.Sprint(out.String(), err), suggestPassword) {
-		t.Errorf("%s prints the password", line)
+		t.Errorf("%s printed the password", line)
 	}
 	return out.String(), err
 }
@@ -71,7 +71,7 @@ func shellWords(line string) (args []string) {
 	return args
 }
 
-// pasteFrom waits until the output of a command suggests a command that begins with prefix, and runs that.
+// pasteFrom reruns a command until its output suggests a command that starts with prefix, and then runs the suggestion.
 func pasteFrom(t *testing.T, line, prefix, want string) {
 	t.Helper()
 	pattern := regexp.MustCompile("`(" + prefix + "[^`]*)`")
@@ -89,9 +89,9 @@ func pasteFrom(t *testing.T, line, prefix, want string) {
 	}
 }
 
-// TestSuggestedCommands pastes suggestions into a cluster that no command reaches by default: it has unusual ports, a
-// password and mutual TLS. It first follows the advice in several situations, and then runs every command that
-// appears in a message anywhere in the source.
+// TestSuggestedCommands runs suggested commands against a cluster that no command reaches by default: it has unusual
+// ports, a password and mutual TLS. The test first follows the advice in several situations, and then runs every
+// command that appears in a message anywhere in the source.
 func TestSuggestedCommands(t *testing.T) {
 	for _, program := range []string{"redis-cli", "redis-server"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -126,13 +126,13 @@ func TestSuggestedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = source.Process.Kill(), source.Wait() }()
-	awaitOutput(t, status, "Any one node may stop")
+	awaitOutput(t, status, "Any one node can fail")
 	pasteFrom(t, target.Troupe(fmt.Sprint("import redis://127.0.0.1:", ports[6])), "troupe import check", "equal")
 	pasteFrom(t, status, "troupe import switch", "Switched")
 
 	stops[2]()
-	awaitOutput(t, status, "n3 is gone")
-	pasteFrom(t, status, "troupe cluster remove", "is forgotten")
+	awaitOutput(t, status, "n3 is down")
+	pasteFrom(t, status, "troupe cluster remove", "was removed")
 
 	if out, err := paste(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
@@ -174,9 +174,8 @@ func awaitOutput(t *testing.T, line, want string) {
 	}
 }
 
-// notApplicable matches the answers with which the cluster declines a valid command because of its current state.
-var notApplicable = regexp.MustCompile(`only when it is down|nothing to recover|follows no source|takes no shards|` +
-	`fewer copies|is moving|cluster has keys|No import is under way|no loss of data`)
+// notApplicable matches the errors with which the cluster declines a valid command because of its current state.
+var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|no import is in progress|cannot accept shards|fewer in-sync replicas|already moving|cluster is not empty|No import is in progress|no data loss has this ID")
 
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
@@ -188,7 +187,7 @@ func runSuggestion(t *testing.T, line string) {
 }
 
 // parseSuggestion checks that a command exists and accepts its flags and arguments. It reports whether the command
-// connects to a node. The others start nodes or long benchmarks, and their own tests run them.
+// connects to a node. The other commands start nodes or long benchmarks, and have their own tests.
 func parseSuggestion(t *testing.T, line string) (connects bool) {
 	t.Helper()
 	args := shellWords(line)[1:]
@@ -208,8 +207,8 @@ func parseSuggestion(t *testing.T, line string) (connects bool) {
 	return err == nil && cmd.Flags().Lookup("socket") != nil
 }
 
-// suggestionsInSource returns the troupe commands in all string literals and help examples, and the Redis commands
-// that health findings offer as cures.
+// suggestionsInSource returns the troupe commands in all string literals and help examples, and the Redis commands that
+// health findings suggest as actions.
 func suggestionsInSource(t *testing.T) (commands, actions []string) {
 	found := map[string]bool{}
 	quoted, actionPattern := regexp.MustCompile("`(troupe [^`]+)`"), regexp.MustCompile(`^[A-Z]{4,}( |$)`)
@@ -248,10 +247,10 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 	}
 	addExamples(rootCommand())
 	if err != nil || len(found) < 30 || len(actions) < 8 {
-		t.Fatalf("found only %d commands and %d cures: %v", len(found), len(actions), err)
+		t.Fatalf("found only %d commands and %d actions: %v", len(found), len(actions), err)
 	}
 	return slices.Sorted(maps.Keys(found)), actions
 }
 
-// cureArguments are the arguments that findings append to their cures at run time.
+// actionArguments holds the arguments that findings append to their actions at run time.
 var actionArguments = map[string]string{"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}

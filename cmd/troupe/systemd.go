@@ -8,16 +8,16 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// notify tells systemd of the node's state, if systemd has started it and listens (Type=notify).
+// notifySystemd sends a state update to systemd, if the node runs as a Type=notify service.
 func notifySystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		slog.Warn("systemd cannot be told how the node is", "error", err)
+		slog.Warn("cannot notify systemd", "error", err)
 	}
 }
 
-// withStatus returns a function that calls say, and makes `systemctl status` show the same.
+// withSystemdStatus wraps print so that each message also appears in `systemctl status`.
 func withSystemdStatus(print func(string)) func(string) {
-	var last atomic.Value // a node that waits says the same ten times a second
+	var last atomic.Value // a waiting node repeats its message ten times per second
 	return func(what string) {
 		if print(what); last.Swap(what) == what {
 			return

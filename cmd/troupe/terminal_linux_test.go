@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/bench/terminal/terminaltest"
 )
 
-// TestLines: a terminal gets lines that end between words; a file gets them as they are.
+// Text is wrapped between words for a terminal, and left unchanged for a file.
 func TestWrapForTerminal(t *testing.T) {
 	const columns = 40
-	text := formatError(errors.New("--port 6379: this port is taken: give another one, or leave --port out for the next that is free"))
+	text := formatError(errors.New("--port 6379: this port is already in use; choose another port, or omit --port to use the next free one"))
 	tty, written := terminaltest.Open(t, columns)
 	broken := wrapForTerminal(text, terminal.NewScreen(tty))
 	if written() != "" || strings.Join(strings.Fields(broken), " ") != strings.TrimSpace(text) {

@@ -15,24 +15,22 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// addTLSFlags adds a node's flags for TLS with clients.
+// addTLSFlags adds a node's flags for client TLS.
 func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
-	const heading = "Encryption for clients"
-	f.StringVar(&m.tlsDir, "tls-dir", "", "`folder` that 'troupe cert' has made for this node\nit stands for all files and keys, also between nodes. "+
-		"Without --tls-port, --port speaks TLS")
+	const heading = "Client TLS"
+	f.StringVar(&m.tlsDir, "tls-dir", "", "`directory` created by 'troupe cert' for this node\nit provides all certificates and keys, including those for node-to-node traffic. Without --tls-port, --port uses TLS")
 	setSection(f, heading, "tls-dir")
 	addSettings(f, cfg, heading,
-		"tls-port", "`port` for clients with TLS\nwith --port 0 no port is without TLS. The node's page is https then",
-		"tls-cert-file", "PEM `file` with the certificate that clients see; files that are replaced are read again",
-		"tls-key-file", "PEM `file` with its private key",
-		"tls-ca-cert-file", "PEM `file` with the authorities that sign the certificates of clients",
-		"tls-auth-clients", "`whether` clients must show a certificate: yes, no or optional (yes)",
-		"tls-protocols", "`versions` of TLS: TLSv1.2, TLSv1.3 or both (both)",
-		"tls-cluster", "`yes` makes --cluster-mode-port speak TLS, and nodes use these files with each other unless --tls-cert is given\n"+
-			"a certificate alone never admits a node: it must also prove the cluster secret")
+		"tls-port", "`port` for TLS clients\nthe console then uses HTTPS. Add --port 0 to disable plaintext connections",
+		"tls-cert-file", "PEM `file` with the certificate presented to clients; the TLS files are reloaded when they change",
+		"tls-key-file", "PEM `file` with the certificate's private key",
+		"tls-ca-cert-file", "PEM `file` with the CAs that sign client certificates",
+		"tls-auth-clients", "client certificate `mode`: yes (required), no or optional (yes)",
+		"tls-protocols", "allowed TLS `versions`: TLSv1.2, TLSv1.3 or both (both)",
+		"tls-cluster", "`yes` enables TLS on --cluster-mode-port, and uses these files between nodes unless --tls-cert is set\na certificate alone never admits a node; it also needs the cluster secret")
 }
 
-// findFiles fills in the files and keys that --tls-dir and --tls-cluster stand for. Those that were given stay.
+// resolveTLSFiles fills in the file paths that --tls-dir and --tls-cluster imply. Explicit paths take precedence.
 func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	if m.tlsDir == "" {
 		if strings.EqualFold(cfg.Settings["tls-cluster"], "yes") && m.cert == "" {
@@ -43,7 +41,7 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	in := func(name string) string { return filepath.Join(m.tlsDir, name) }
 	_, err := os.Stat(in(auth.FileName))
 	if err != nil {
-		return fmt.Errorf("--tls-dir %s: %s: %w; give the folder that `troupe cert` has made for this node", m.tlsDir, auth.FileName, errors.Unwrap(err))
+		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node", m.tlsDir, auth.FileName, errors.Unwrap(err))
 	}
 	m.cert, m.key, m.ca = cmp.Or(m.cert, in(certFile)), cmp.Or(m.key, in(keyFile)), cmp.Or(m.ca, in(caFile))
 	for name, file := range map[string]string{"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile} {
@@ -53,22 +51,22 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	return err
 }
 
-// clientTLS is the flags with which a command connects to a node by TLS. They are redis-cli's, and --tls-dir.
+// clientTLS holds the flags for connecting to a node with TLS. They are those of redis-cli, plus --tls-dir.
 type clientTLS struct {
 	on                 bool
 	dir, ca, cert, key string
 }
 
 func (c *clientTLS) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.dir, "tls-dir", "", "`folder` that 'troupe cert' has made for a client, in place of --tls, --cacert, --cert and --key")
+	f.StringVar(&c.dir, "tls-dir", "", "client `directory` created by 'troupe cert', instead of --tls, --cacert, --cert and --key")
 	f.BoolVar(&c.on, "tls", false, "connect with TLS")
-	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the authority of the node's certificate (the system's)")
-	f.StringVar(&c.cert, "cert", "", "PEM `file` with a certificate to show to the node")
-	f.StringVar(&c.key, "key", "", "PEM `file` with its private key")
+	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (the system's CAs)")
+	f.StringVar(&c.cert, "cert", "", "PEM `file` with the client certificate")
+	f.StringVar(&c.key, "key", "", "PEM `file` with the client certificate's private key")
 	setSection(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")
 }
 
-// config returns the configuration that the flags ask for, nil: no TLS.
+// config returns the TLS configuration that the flags describe, or nil if TLS is off.
 func (c clientTLS) config() (*tls.Config, error) {
 	if c == (clientTLS{}) {
 		return nil, nil
@@ -81,7 +79,7 @@ func (c clientTLS) config() (*tls.Config, error) {
 	if c.ca != "" {
 		text, _ := os.ReadFile(c.ca)
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s cannot be read, or has no certificate: check --cacert or --tls-dir", c.ca)
+			return nil, fmt.Errorf("%s is unreadable or contains no certificate; check --cacert or --tls-dir", c.ca)
 		}
 	}
 	if c.cert != "" || c.key != "" {

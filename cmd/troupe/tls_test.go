@@ -28,10 +28,10 @@ func findPorts(t *testing.T, n int) []int {
 	return ports
 }
 
-// background runs a node with these flags until stop is called, or the test ends.
+// background runs a node with the given flags until stop is called or the test ends.
 func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	if !strings.Contains(format, "--isolated") { // The ports derived from a random one may belong to another test.
+	if !strings.Contains(format, "--isolated") { // Ports derived from a random one could belong to another test.
 		format = "--gossip-port=0 --actor-port=0 --peer-port=0 " + format
 	}
 	out = &buffer{}
@@ -49,7 +49,7 @@ func background(t *testing.T, format string, args ...any) (out *buffer, stop fun
 	return out, stop
 }
 
-// says runs a command line, and looks for want in its output or its error.
+// expectOutput runs a command line and checks that its output or error contains want.
 func expectOutput(t *testing.T, want, format string, args ...any) {
 	t.Helper()
 	line := fmt.Sprintf(format, args...)
@@ -58,7 +58,7 @@ func expectOutput(t *testing.T, want, format string, args ...any) {
 	}
 }
 
-// answers sends a command on a new connection, and looks for want in the reply or the error.
+// expectReply sends a command on a new connection and checks that the reply or error contains want.
 func expectReply(t *testing.T, r nodeClient, line, want string) {
 	t.Helper()
 	defer r.close()
@@ -67,23 +67,22 @@ func expectReply(t *testing.T, r nodeClient, line, want string) {
 	}
 }
 
-// TestEncryptedCluster goes the way that `troupe cert` shows.
+// TestEncryptedCluster follows the instructions that `troupe cert` prints.
 func TestEncryptedCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
 	ports := findPorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
-		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --cluster-mode-port %d --cluster encrypted "+
-			"--join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2", ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
+		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2", ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
 		outs = append(outs, out)
 	}
 	for _, out := range outs {
 		out.await(t, "(TLS) with 16 shards")
 	}
 	expectOutput(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
-	expectOutput(t, "speaks TLS", "cluster status --port %d", ports[0])
-	expectOutput(t, "speaks TLS", "cluster status --port %d", ports[6])
+	expectOutput(t, "requires TLS", "cluster status --port %d", ports[0])
+	expectOutput(t, "requires TLS", "cluster status --port %d", ports[6])
 	expectOutput(t, "is not trusted", "cluster status --port %d --tls", ports[0])
 
 	config, _ := clientTLS{dir: "troupe-tls/client"}.config()
@@ -96,9 +95,9 @@ func TestEncryptedCluster(t *testing.T) {
 		}
 	}
 	node := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
-	expectReply(t, node, "WAIT 1 0", "1") // copies go over TLS too
+	expectReply(t, node, "WAIT 1 0", "1") // replication also works over TLS
 	expectReply(t, node, "ACL SETUSER app on >p +@read", "OK")
-	expectOutput(t, "log in as another one with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
+	expectOutput(t, "log in as another user with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
 
 	anonymous := &tls.Config{RootCAs: config.RootCAs}
 	for _, c := range []struct {
@@ -114,16 +113,16 @@ func TestEncryptedCluster(t *testing.T) {
 	}
 }
 
-// TestTLSDirectives: Redis's settings hold, and certificates change while the node runs.
+// Redis's TLS directives take effect, and certificates can be replaced while the node runs.
 func TestTLSDirectives(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expectOutput(t, "Keep a/authority", "cert --out a")
 	expectOutput(t, "Keep b/authority", "cert --out b")
 	ports := findPorts(t, 2)
 	flags := fmt.Sprintf("--isolated --cluster-enabled yes --console-port 0 --port %d --tls-port %d", ports[0], ports[1])
-	expectOutput(t, "--tls-cert-file: TLS needs this file", "node %s", flags)
+	expectOutput(t, "--tls-cert-file: this file is required for TLS", "node %s", flags)
 	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
-	expectOutput(t, "or say tls-auth-clients no", "node %s", flags)
+	expectOutput(t, "or set tls-auth-clients to no", "node %s", flags)
 	out, _ := background(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
 	out.await(t, "Ctrl-C")
 
@@ -131,7 +130,7 @@ func TestTLSDirectives(t *testing.T) {
 	with := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
 	old, anonymous := with(clientTLS{dir: "a/client"}), with(clientTLS{ca: "a/client/ca.pem"})
 	stranger := with(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
-	const refused = "the node at" // it may see the alert, or the end of the connection
+	const refused = "the node at" // the client may see either the TLS alert or a closed connection
 	expectReply(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
 	expectReply(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
 	expectReply(t, anonymous, "PING", refused)
@@ -144,22 +143,23 @@ func TestTLSDirectives(t *testing.T) {
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
 	before, err := old.dial()
 	if err != nil || before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
-		t.Fatalf("not the cipher that was set: %v", err)
+		t.Fatalf("the configured cipher was not used: %v", err)
 	}
 	defer before.Close()
 
 	for _, file := range []string{certFile, clientCAFile, keyFile} {
-		expectReply(t, old, "PING", "PONG") // the old files serve until the new ones fit together
+		expectReply(t, old, "PING", "PONG") // the old files stay in use until the new ones are consistent
 		if err := os.Rename("b/127.0.0.1/"+file, "a/127.0.0.1/"+file); err != nil {
 			t.Fatal(err)
 		}
-		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour)) // both may be of one tick of the clock
+		// The old and new files may have the same timestamp.
+		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour))
 	}
 	expectReply(t, old, "PING", "is not trusted")
 	expectReply(t, with(clientTLS{dir: "b/client"}), "PING", "PONG")
 	fmt.Fprint(before, "QUIT\r\n")
 	if got, err := io.ReadAll(before); string(got) != "+OK\r\n" || err != nil {
-		t.Errorf("a connection from before: %q, %v", got, err)
+		t.Errorf("connection opened before the reload: %q, %v", got, err)
 	}
 	cli := exec.Command("redis-cli", "-p", fmt.Sprint(ports[1]), "--tls", "--cacert", "b/client/ca.pem", "--cert", "b/client/cert.pem", "--key", "b/client/key.pem", "PING")
 	if got, err := cli.CombinedOutput(); string(got) != "PONG\n" && os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
@@ -167,7 +167,8 @@ func TestTLSDirectives(t *testing.T) {
 	}
 }
 
-// TestTLSWithRedis: a node and a redis-server that both want certificates exchange keys in every way.
+// A node and a redis-server that both require client certificates exchange keys with MIGRATE and by replication in both
+// directions.
 func TestTLSWithRedis(t *testing.T) {
 	dir, ports := t.TempDir(), findPorts(t, 2)
 	expectOutput(t, "Keep", "cert --out %s", dir)
@@ -200,24 +201,24 @@ func TestTLSWithRedis(t *testing.T) {
 
 func TestUnixSocket(t *testing.T) {
 	t.Chdir(t.TempDir())
-	left, err := net.ListenUnix("unix", &net.UnixAddr{Name: "s"}) // as after kill -9
+	left, err := net.ListenUnix("unix", &net.UnixAddr{Name: "s"}) // leave a stale socket file, as kill -9 would
 	if err != nil {
 		t.Fatal(err)
 	}
 	left.SetUnlinkOnClose(false)
 	left.Close()
 	out, stop := background(t, "--cluster socket%d --port 0 --unixsocket s --unixsocketperm 660 --enable-debug-command local", os.Getpid())
-	out.await(t, "listens on s with")
+	out.await(t, "listening on s with")
 	if info, err := os.Stat("s"); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("%v, %v", info, err)
 	}
-	expectOutput(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
+	expectOutput(t, "in use by another server", "node --isolated --port 0 --unixsocket s")
 	expectOutput(t, "SHARDS", "cluster status --socket s")
 	node := nodeClient{socket: "s"}
 	expectReply(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
 	expectReply(t, node, "CLIENT INFO", "flags=U")
 	expectReply(t, node, "DEBUG SLEEP 0", "OK")
-	for range 20 { // a client that closes at once is heard
+	for range 20 { // a command is executed even if the client closes immediately
 		c, _ := node.dial()
 		fmt.Fprint(c, "RPUSH list sent\r\n")
 		c.Close()
@@ -225,19 +226,19 @@ func TestUnixSocket(t *testing.T) {
 	}
 	stop()
 	if left, _ := filepath.Glob("*"); len(left) > 0 {
-		t.Errorf("%q is left", left)
+		t.Errorf("%q was not removed", left)
 	}
 }
 
 func TestMultipleBindAddresses(t *testing.T) {
 	if l, err := net.Listen("tcp", "127.0.0.2:0"); err != nil || l.Close() != nil {
-		t.Skip("this system has one loopback address")
+		t.Skip("this system has only one loopback address")
 	}
 	ports := findPorts(t, 2)
 	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
-	out.await(t, fmt.Sprintf("listens on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
+	out.await(t, fmt.Sprintf("listening on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {
-		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node answers"} {
+		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node is listening"} {
 			expectReply(t, nodeClient{host: host, port: port}, "PING", want)
 		}
 	}

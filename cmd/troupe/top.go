@@ -17,15 +17,15 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// topRows is how many commands and keys `troupe top` shows.
+// topRows is the number of commands and keys that `troupe top` shows.
 const topRows = 8
 
 func topCommand() *cobra.Command {
 	node := &nodeClient{}
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show what all nodes are doing, each second",
-		Long:  "Shows how the cluster is, the load of each node, and the commands and keys that take most time, until Ctrl-C.\nThe page that each node names when it starts shows the same, and more.",
+		Short: "Show live cluster activity",
+		Long:  "Shows the cluster's health, the load on each node, and the most time-consuming commands and keys. It refreshes every second until Ctrl-C.\nThe web console, whose URL each node prints at startup, shows the same and more.",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
@@ -40,7 +40,7 @@ func topCommand() *cobra.Command {
 	return cmd
 }
 
-// top shows figures, and remembers the last ones, as counts of commands only grow.
+// top renders stats. It keeps the previous command counters, because they are cumulative.
 type top struct {
 	statusView
 	previous   map[string]stats.Command
@@ -65,7 +65,7 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 	return w.Flush()
 }
 
-// showLoad has a line for each node that has answered, and one for all.
+// showLoad writes a line for each node that responded, and a total.
 func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
 	var all stats.Sample
@@ -88,7 +88,7 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 	}
 }
 
-// commands shows those that have taken most time since the last look.
+// showCommands writes the commands that took the most time since the previous refresh.
 func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	total := map[string]stats.Command{}
 	for i := range nodes {
@@ -119,7 +119,7 @@ func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	}
 }
 
-// bytesOf is a number of bytes for people.
+// formatBytes formats a size with a decimal unit.
 func formatBytes(n float64) string {
 	units := []string{"B", "KB", "MB", "GB", "TB"}
 	i := 0

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// TestTop: it shows the load of a node, what is called, and which key is hot.
+// top shows a node's load, the commands being called, and the hot key.
 func TestTop(t *testing.T) {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
@@ -29,21 +29,21 @@ func TestTop(t *testing.T) {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}
 	}()
-	out := &triggerWriter{text: "GET ", found: cancel} // with the second look, as counts only grow
+	out := &triggerWriter{text: "GET ", found: cancel} // appears at the second refresh, because counters are cumulative
 	cmd := rootCommand()
 	cmd.SetOut(out)
 	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(g.Addr().Port)})
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Ready, and still empty.", "COMMANDS/S", "GET ", "HOT KEY", "busy"} {
+	for _, want := range []string{"The cluster is ready and empty.", "COMMANDS/S", "GET ", "HOT KEY", "busy"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in:\n%s", want, out.String())
 		}
 	}
 }
 
-// until is a writer that says when a text was written to it.
+// triggerWriter calls found once text has been written to it.
 type triggerWriter struct {
 	strings.Builder
 	text  string

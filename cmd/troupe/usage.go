@@ -12,47 +12,45 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// section is the annotation of flags that help shows together; the order is that in
-// which sections are named here.
+// sectionAnnotation holds the help section of a flag. Sections are shown in the order of the sections variable.
 const sectionAnnotation = "troupe_section"
 
-var sections = []string{"Clients", "Users", "Encryption for clients", "Data", "Cluster", "Addresses between nodes", "Encryption between nodes", "Others"}
+var sections = []string{"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Others"}
 
-// under puts flags into a section of the help.
+// setSection assigns flags to a help section.
 func setSection(f *pflag.FlagSet, name string, flags ...string) {
 	for _, flag := range flags {
 		if err := f.SetAnnotation(flag, sectionAnnotation, []string{name}); err != nil {
-			panic(err) // there is no such flag
+			panic(err) // the flag does not exist
 		}
 	}
 }
 
-// firstFlags are those that `troupe --help` shows: what is asked for most, in the order in
-// which it is.
+// commonFlags lists the flags that `troupe --help` shows, with the most used first.
 var commonFlags = []string{
 	"port", "bind", "requirepass", "maxclients", "dir", "join", "bootstrap-expect", "advertise", "log-level", "version",
 }
 
-// Columns of help. Lines longer than maxHelpWidth are hard to read.
+// Help layout, in columns. Lines longer than maxHelpWidth are hard to read.
 const (
 	maxHelpWidth = 96
-	flagColumn   = 28 // where the text of a flag begins
+	flagColumn   = 28 // where a flag's description starts
 )
 
-// firstPage is the help of `troupe` itself, on which a terminal of 24 lines has room.
+// showRootHelp prints the help of `troupe` itself, which must fit a 24-line terminal.
 func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	style := terminal.StyleOf(out)
-	fmt.Fprintf(out, "%s\n\n", style.Bold("Troupe, a Redis made of actors: any client, any keys, any number of nodes."))
+	fmt.Fprintf(out, "%s\n\n", style.Bold("Troupe: a distributed, Redis-compatible data store."))
 	program := terminal.Program()
 	for _, l := range [][2]string{
-		{" [redis.conf]", "start a node; several find each other"},
-		{" dev", "start a whole cluster, to try things with"},
-		{" cluster status", "see a cluster; cluster --help: steer it"},
-		{" bench --peer", "measure a node beside a redis-server"},
+		{" [redis.conf]", "start a node; local nodes form a cluster"},
+		{" dev", "start a local development cluster"},
+		{" cluster status", "show cluster health (see cluster --help)"},
+		{" bench --peer", "benchmark a node against redis-server"},
 	} {
 		fmt.Fprintf(out, "  %s%s\n", style.Bold(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
 	}
-	fmt.Fprintf(out, "\n%s\n", style.Bold("Flags of a node, each also a variable such as TROUPE_PORT"))
+	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (also settable as variables, such as TROUPE_PORT)"))
 	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {
 			what, usage := pflag.UnquoteUsage(f)
@@ -60,10 +58,10 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+what), usage+defaultSuffix(f))
 		}
 	}
-	fmt.Fprintf(out, "\nAll flags, and clusters over a network: %s\n", style.Bold(program+" node --help"))
+	fmt.Fprintf(out, "\nAll flags and multi-machine setup: %s\n", style.Bold(program+" node --help"))
 }
 
-// showHelp is --help of every command.
+// showHelp implements --help for every command.
 func showHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
 	if !cmd.HasParent() {
@@ -80,7 +78,7 @@ func showHelp(cmd *cobra.Command, _ []string) {
 
 func helpWidth(out io.Writer) int { return min(terminal.Width(out), maxHelpWidth) }
 
-// useLine is how a command is used.
+// useLine returns a command's usage line.
 func useLine(cmd *cobra.Command) string {
 	if cmd.HasParent() && cmd.HasAvailableSubCommands() {
 		return withProgramName(cmd.CommandPath()) + " COMMAND [flags]"
@@ -88,7 +86,7 @@ func useLine(cmd *cobra.Command) string {
 	return withProgramName(cmd.UseLine())
 }
 
-// showUsage shows how a command is used, and its flags by sections.
+// showUsage prints a command's usage, examples, subcommands and flags.
 func showUsage(cmd *cobra.Command) error {
 	out := cmd.OutOrStdout()
 	title := func(text string) string { return terminal.StyleOf(out).Bold(text) }
@@ -118,8 +116,8 @@ type flagGroup struct {
 	flags []*pflag.Flag
 }
 
-// flagGroups are a command's flags by sections, which are in the order of sections; what
-// is in none comes last. Who reads them has found --help.
+// flagGroups groups a command's flags by help section, in the order of sections. Flags without a section come last.
+// --help itself is omitted.
 func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 	bySection, names := map[string][]*pflag.Flag{}, slices.Clone(sections)
 	add := func(f *pflag.Flag) {
@@ -144,8 +142,8 @@ func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 	return groups
 }
 
-// flagLines are the lines of a flag: its name and its value's, and what it does. The first
-// line of its usage is what the first page shows.
+// flagLines formats a flag's name, value placeholder and description. The first line of a flag's usage string is the
+// short form that showRootHelp prints.
 func flagLines(f *pflag.Flag, width int) string {
 	what, usage := pflag.UnquoteUsage(f)
 	usage = terminal.ExpandHints(usage)
@@ -166,7 +164,7 @@ func flagLines(f *pflag.Flag, width int) string {
 	return head + indented(text)[len(head):]
 }
 
-// valueWords are for people what pflag calls by Go's types.
+// typeLabels maps pflag's type names to the placeholders shown in help.
 var typeLabels = map[string]string{
 	"int": "number", "uint": "number", "float": "number", "ints": "numbers", "string": "text", "strings": "list", "stringArray": "text", "duration": "time",
 }
@@ -179,7 +177,7 @@ func indented(lines []string) string {
 	return b.String()
 }
 
-// initial is the default of a flag, if it has one that says something.
+// defaultSuffix returns a flag's default in parentheses, or "" if the default is a zero value.
 func defaultSuffix(f *pflag.Flag) string {
 	switch f.DefValue {
 	case "", "0", "0s", "false", "[]":
@@ -195,16 +193,16 @@ func sectionOf(f *pflag.Flag) string {
 	return sections[len(sections)-1]
 }
 
-// exampleLine is an indented command.
+// exampleLine matches the start of an indented example command.
 var exampleLine = regexp.MustCompile(`(?m)^( +)troupe\b`)
 
-// typedLines makes examples what is to be typed here.
+// expandExamples replaces troupe in example lines with the way this program was invoked.
 func expandExamples(text string) string {
 	return exampleLine.ReplaceAllStringFunc(text, func(s string) string { return strings.TrimSuffix(s, "troupe") + terminal.Program() })
 }
 
-// lines breaks the lines of a text between words where a terminal would break them
-// anywhere.
+// wrapForTerminal wraps text between words to the width of out. If out is not a terminal, it returns the text
+// unchanged.
 func wrapForTerminal(text string, out io.Writer) string {
 	if !terminal.IsTerminal(out) {
 		return text
@@ -219,8 +217,7 @@ func wrapForTerminal(text string, out io.Writer) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// flow fills lines of at most width columns with the paragraphs of a text. Indented
-// lines are examples, and stay.
+// reflow wraps the paragraphs of text to at most width columns. Indented lines are examples and are not wrapped.
 func reflow(text string, width int) string {
 	var b, paragraph strings.Builder
 	end := func() {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// yesNo is a flag that takes what Redis's directives take.
+// yesNo is a boolean flag that accepts yes and no, like a Redis directive.
 type yesNo bool
 
 func (v *yesNo) String() string {
@@ -17,7 +17,7 @@ func (v *yesNo) String() string {
 
 func (v *yesNo) Set(text string) error {
 	if text = strings.ToLower(text); text != "yes" && text != "no" {
-		return errors.New("give yes or no")
+		return errors.New("expected yes or no")
 	}
 	*v = text == "yes"
 	return nil

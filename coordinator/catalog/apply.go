@@ -6,7 +6,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Apply carries out an entry of the log. It refuses one whose index is not above the last one's.
+// Apply applies the log entry at index. It refuses an index that is not greater than the last applied one.
 func (s *State) Apply(index uint64, data []byte) Result {
 	if index <= s.applied {
 		return Result{Epoch: s.epoch, Refused: Replayed}
@@ -28,8 +28,8 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	return r
 }
 
-// Preview returns the result of an entry that sets settings or loads a script, if applying it now would change
-// nothing. Clients can repeat such entries at will, and they can be large, so they are kept out of the log.
+// Preview returns the result of a settings or script-load entry if applying it now would change nothing. Such entries
+// are kept out of the log, because they can be large and clients can repeat them at will.
 func (s *State) Preview(e *Entry) (r Result, noop bool) {
 	if e.GetSettings() == nil && e.GetSettingsSwap() == nil && e.GetScriptLoad() == nil {
 		return Result{}, false
@@ -41,7 +41,7 @@ func (s *State) Preview(e *Entry) (r Result, noop bool) {
 	return r, !r.Changed
 }
 
-// change carries out the entry. It makes all checks before it changes anything.
+// dispatch applies e. Every handler performs all of its checks before it modifies the state.
 func (s *State) dispatch(e *Entry) Result {
 	if b, ok := e.GetChange().(*troupev1.CatalogEntry_Bootstrap); ok {
 		return s.applyBootstrap(b.Bootstrap)
@@ -135,7 +135,7 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	return Result{Changed: true, Number: m.Number}
 }
 
-// lead opens a leader's term.
+// applyLead records the start of a leader's term.
 func (s *State) applyLead(e *troupev1.CatalogLead) Result {
 	switch term := e.GetTerm(); {
 	case term < s.term || term == 0:

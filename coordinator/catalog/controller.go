@@ -8,100 +8,104 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// The times of the controller, in milliseconds of the leader's monotonic clock.
+// Controller timings, in milliseconds on the leader's monotonic clock.
 const (
-	// settleTime is how long the members must not have changed before shards are moved to make their numbers even. So
-	// several nodes that start one after the other cause one round of moves, and a restart of one causes none.
+	// settleTime is how long membership must be stable before shards are moved to even out their counts. Several nodes
+	// that start in quick succession then cause a single round of moves, and a quick restart causes none.
 	settleTime = 3000
-	// loadTime is the time between moves for load, so that the measured loads follow the last moves.
+	// loadMoveInterval is the minimum time between rounds of load-balancing moves, so that the reported loads reflect
+	// the previous round.
 	loadMoveInterval = 60_000
-	// slopeTime is how long the load must have been uneven without a break before shards are moved for it.
-	// Members report their loads at different times, seconds apart. So while data is deleted and written anew,
-	// loads seem uneven that are not.
+	// sizeImbalanceTime is how long data sizes must be continuously unbalanced before shards are moved. Members report
+	// at different times, seconds apart, so sizes can appear unbalanced while data is being deleted and rewritten.
 	sizeImbalanceTime = 10_000
-	// busyTime is slopeTime for uneven numbers of commands. A short burst would be over before its shards have moved.
+	// opsImbalanceTime is the equivalent of sizeImbalanceTime for command rates. It is longer because a short burst
+	// would end before the shards had moved.
 	opsImbalanceTime = 30_000
-	// voterPatience is how long a voter may be down before another member replaces it.
+	// voterReplaceTimeout is how long a voter may be down before another member replaces it.
 	voterReplaceTimeout = 5000
-	// farewell is how long a learner that has left the cluster stays in the raft group, so that it learns of that.
+	// learnerRemovalDelay is how long a node stays in the Raft group after leaving the cluster, so that it learns of
+	// its removal.
 	learnerRemovalDelay = 2000
 )
 
 const (
-	// CopiesPatience is how many milliseconds a move waits for its target's copies: see LessSafe.
+	// ReplicaWaitTimeout is how long a move waits for its target's replicas to be in sync, in milliseconds. See
+	// MoveReducesReplication.
 	ReplicaWaitTimeout = 5000
-	// MaxVoters keeps the quorum small. With five, two may fail.
+	// MaxVoters keeps the quorum small. Five voters tolerate two failures.
 	MaxVoters = 5
-	// MaxMoves is how many shards move at once. More would take more time from clients, and not end sooner.
+	// MaxMoves limits concurrent shard moves. More would slow clients down without finishing sooner.
 	MaxMoves = 4
-	// leastSlope is by how much the loads of two members may differ, in LoadUnits, before shards are moved for
-	// it: 64 MiB. A smaller difference is not worth a move, for which clients wait.
+	// minSizeImbalance is the difference in data size between two members, in LoadUnits, that is tolerated without
+	// moving shards. A smaller difference is not worth a move, which briefly blocks clients.
 	minSizeImbalance = 64 << 20 / LoadUnit
-	// caughtUp is by how many entries a learner may lag behind and still become a voter.
+	// maxLearnerLag is how many entries a learner may be behind and still be promoted to voter.
 	maxLearnerLag = 64
 )
 
-// View is what the controller sees besides the state.
+// View holds the controller's inputs other than the catalog state.
 type View struct {
 	Now int64 // monotonic milliseconds
-	// Alive tells whether gossip sees a member as alive; nil: all are.
+	// Alive reports whether gossip considers a member alive. If it is nil, all members are alive.
 	Alive func(id string) bool
 	Raft  Raft
 	// Loads may be nil.
 	Loads *Loads
-	At    int64 // Unix milliseconds, for entries
-	// Sign returns what m's present process has said of itself last; false: nothing. nil: all have just been heard.
+	At    int64 // timestamp for entries, in Unix milliseconds
+	// LastHeartbeat returns the latest heartbeat from m's current incarnation, or false if there is none. If it is nil,
+	// every member is assumed to have just sent one.
 	LastHeartbeat func(m *Member) (HeartbeatInfo, bool)
 }
 
-// Sign is what the leader knows of a process from its last heartbeat.
+// HeartbeatInfo describes the latest heartbeat that the leader received from an incarnation.
 type HeartbeatInfo struct {
 	Age               int64  // milliseconds
 	MaxClusterVersion uint32 // the newest cluster version that the process supports
 }
 
-// Raft describes the catalog's group, as its leader sees it.
+// Raft describes the catalog's Raft group as its leader sees it.
 type Raft struct {
-	Self    uint64 // the leader's raft id
+	Self    uint64 // the leader's Raft ID
 	Commit  uint64
-	Pending bool // a change of the configuration is under way, or it is joint
+	Pending bool // a configuration change is in progress, or the configuration is joint
 	Peers   []Peer
 }
 
-// Peer is a replica of the group, also the leader.
+// Peer is a node of the Raft group, which may be the leader itself.
 type Peer struct {
 	ID     uint64
-	Voter  bool // else a learner
-	Active bool // it has answered recently
+	Voter  bool // false for a learner
+	Active bool // the peer has responded recently
 	Match  uint64
 }
 
-// Action is something that the caller must do: a Propose, ConfChange or Transfer.
+// Action is a step that the caller must perform: a Propose, ConfChange or Transfer.
 type Action interface{ String() string }
 
-// Propose proposes an entry for the log.
+// Propose asks the caller to propose an entry.
 type Propose struct {
 	Entry       *Entry
 	description string
 }
 
-// ConfKind is a kind of change of the group's configuration.
+// ConfKind is the type of a Raft configuration change.
 type ConfKind uint8
 
-// The changes of a configuration. To make a voter a learner, it is added as one.
+// Configuration changes. AddLearner also demotes an existing voter.
 const (
 	AddLearner ConfKind = iota
 	AddVoter
 	RemoveNode
 )
 
-// ConfChange changes the group's configuration by one node.
+// ConfChange asks the caller to change one node's role in the Raft group.
 type ConfChange struct {
 	Kind   ConfKind
 	RaftID uint64
 }
 
-// Transfer hands the leadership to another voter.
+// Transfer asks the caller to transfer leadership to another voter.
 type Transfer struct{ RaftID uint64 }
 
 func (p Propose) String() string { return p.description }
@@ -110,24 +114,24 @@ func (c ConfChange) String() string {
 	return [...]string{"add learner ", "add voter ", "remove "}[c.Kind] + fmt.Sprint(c.RaftID)
 }
 
-func (t Transfer) String() string { return fmt.Sprint("transfer to ", t.RaftID) }
+func (t Transfer) String() string { return fmt.Sprint("transfer leadership to ", t.RaftID) }
 
-// Controller decides what the cluster does next. It knows only the present state, and since when it has seen
-// it. Each term of a leader has a new one.
+// Controller decides what the cluster should do next. It depends only on the current state and on how long it has
+// observed that state. A leader creates a new Controller for each term.
 type Controller struct {
 	members          []memberState
 	membersChangedAt int64
 	lastLoadMoveAt   int64
 	movedForLoad     bool
-	imbalancedSince  int64 // since when the plan has had moves for load, if sloped
+	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
 	imbalanced       bool
-	downSince        map[uint64]int64 // by raft id
-	nonMemberSince   map[uint64]int64 // raft ids of no member, since when
-	issuedAt         map[string]int64 // times of actions
+	downSince        map[uint64]int64 // by Raft ID
+	nonMemberSince   map[uint64]int64 // when each Raft ID was first seen without a member
+	issuedAt         map[string]int64 // when each recent action was returned
 	proposedMoves    []proposedMove
 }
 
-// standing is the part of the state that must not change for settleTime.
+// memberState is the part of a member's state that must be stable for settleTime.
 type memberState struct {
 	number      topology.MemberNumber
 	incarnation uint64
@@ -135,15 +139,15 @@ type memberState struct {
 	zone        string
 }
 
-// NewController returns a controller for a leader whose term begins now.
+// NewController returns a Controller for a leader whose term starts at now.
 func NewController(now int64) *Controller {
 	return &Controller{
 		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
 	}
 }
 
-// Decide returns the actions that are due, in their order. It is to be called several times a second. It
-// returns an action again if that has had no effect for some time.
+// Decide returns the actions that are due, in the order in which to perform them. It should be called several times per
+// second. An action is returned again if it has had no effect after reproposeInterval.
 func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	if s.clusterID == "" {
 		return nil
@@ -161,14 +165,14 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.recentlyIssued(a, v.Now) })
 }
 
-// Rebalance lets the next Decide begin moves for even numbers or loads without waiting.
+// Rebalance lets the next call to Decide start balancing moves without the usual delays.
 func (c *Controller) Rebalance(now int64) {
 	c.membersChangedAt = now - settleTime
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 }
 
-// observe updates since when things are as they are.
+// observe updates the controller's timers from the current state.
 func (c *Controller) observe(s *State, v View) {
 	members := make([]memberState, len(s.members))
 	down := map[uint64]bool{}
@@ -192,17 +196,17 @@ func (c *Controller) observe(s *State, v View) {
 	})
 }
 
-// since updates at, which has since when each key has been true.
+// trackSince updates at so that it holds, for each active key, the time at which the key became active.
 func trackSince(at map[uint64]int64, active map[uint64]bool, now int64) {
 	maps.DeleteFunc(at, func(id uint64, _ int64) bool { return !active[id] })
-	for id, yes := range active { // the order has no effect
+	for id, yes := range active { // Iteration order does not affect the result.
 		if _, ok := at[id]; yes && !ok {
 			at[id] = now
 		}
 	}
 }
 
-// repeated tells whether the same action was returned a moment ago.
+// recentlyIssued reports whether the same action was returned within reproposeInterval, and records it if not.
 func (c *Controller) recentlyIssued(a Action, now int64) bool {
 	if _, ok := c.issuedAt[a.String()]; ok {
 		return true
@@ -211,16 +215,16 @@ func (c *Controller) recentlyIssued(a Action, now int64) bool {
 	return false
 }
 
-// alive tells whether a member is up in the catalog and for gossip.
+// alive reports whether both the catalog and gossip consider m to be up.
 func (v *View) alive(m *Member) bool {
 	return m != nil && m.State != topology.Down && v.aliveInGossip(m)
 }
 
-// seen tells whether gossip sees a member as alive.
+// aliveInGossip reports whether gossip considers m alive.
 func (v *View) aliveInGossip(m *Member) bool { return v.Alive == nil || v.Alive(m.ID) }
 
-// farewells ends the membership of members that were leaving, own nothing, and are gone. One that is still up
-// has clients, and ends its membership itself.
+// removeDrainedMembers removes leaving members that have no shards and are down. A member that is still up has clients,
+// and removes itself when it is ready.
 func (c *Controller) removeDrainedMembers(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// decided returns the actions in words, identities by their letters.
+// formatActions describes the actions, abbreviating node IDs to one letter.
 func formatActions(s *State, actions []Action) string {
 	var parts []string
 	for _, a := range actions {
@@ -22,8 +22,8 @@ func formatActions(s *State, actions []Action) string {
 	return strings.Join(parts, "; ")
 }
 
-// group reads a raft configuration: letters of voters, of learners behind a dash; a
-// capital letter is not heard of, one behind a dot lags.
+// group parses a Raft configuration. Each letter is a voter, or a learner if it follows a dash. A capital letter is an
+// inactive peer, and a letter after a dot is lagging.
 func group(self string, text string) Raft {
 	r := Raft{Self: uint64(self[0]), Commit: 1000}
 	voter, match := true, uint64(1000)
@@ -44,50 +44,50 @@ func group(self string, text string) Raft {
 	return r
 }
 
-// TestVoters: members are those of letters, in zones by zones; then what is wanted
-// when it has been so for long.
+// TestVoters checks the controller's next configuration change once a situation has lasted past all timeouts. Each
+// letter in members is a member, and zones holds their zones.
 func TestVoters(t *testing.T) {
-	// Raft ids in the answers: a 97, b 98, c 99, d 100, e 101, f 102.
+	// The Raft IDs are ASCII codes: a 97, b 98, c 99, d 100, e 101, f 102.
 	for _, c := range []struct {
 		name, members, zones, down, leaving, raft, want string
 	}{
 		{"alone", "a", "", "", "", "a", ""},
-		{"a member is missing", "ab", "", "", "", "a", "add learner 98"},
-		{"but not while it is down", "ab", "", "b", "", "a", ""},
-		{"two: one votes", "ab", "", "", "", "a-b", ""},
-		{"three: all vote", "abc", "", "", "", "a-bc", "add voter 98"},
-		{"three, the second", "abc", "", "", "", "ab-c", "add voter 99"},
-		{"three, the last lags", "abc", "", "", "", "ab-.c", ""},
-		{"three, two lag", "abc", "", "", "", "a-.b.c", ""},
-		{"three, one lags: no even number", "abc", "", "", "", "a-b.c", ""},
-		{"four: three vote", "abcd", "", "", "", "abc-d", ""},
-		{"five: all vote", "abcde", "", "", "", "abc-de", "add voter 100"},
-		{"five, one lags", "abcde", "", "", "", "abc-d.e", ""},
-		{"a dead voter is replaced", "abcd", "", "b", "", "aBc-d", "add voter 100"},
-		{"and then dismissed", "abcd", "", "b", "", "aBcd", "add learner 98"},
-		{"not if nobody can vote instead", "abc", "", "b", "", "aBc", ""},
-		{"not if it only is not heard", "abcd", "", "", "", "aBc-d", ""},
-		{"two dead of five, one replaced", "abcdef", "", "bc", "", "aBCde-f", "add voter 102"},
-		{"one of them, as nobody else is there", "abcdef", "", "bc", "", "aBCdef", "add learner 99"},
-		{"the dead before the living", "abcdef", "", "c", "", "abCdef", "add learner 99"},
-		{"no step that loses the quorum", "abcd", "", "b", "", "aBC-d", ""},
-		{"a voter that was forgotten is removed at once", "acd", "", "", "", "aBc-d", "remove 98"},
-		{"and then replaced", "acd", "", "", "", "ac-d", "add voter 100"},
-		{"a learner that was forgotten", "ac", "", "", "", "a-Bc", "remove 98"},
-		{"two are left: one votes", "ac", "", "", "", "ac", "add learner 99"},
-		{"one after the other", "abcdef0", "", "bc", "", "aBCdef-0", "add learner 98"},
-		{"zones first", "abcdef", "xxxxyz", "", "", "abcd-ef", "add voter 101"},
-		{"then the others go", "abcdef", "xxxyyz", "", "", "abcdef", "add learner 99"},
-		{"zones of three", "abcd", "xxyz", "", "", "abc-d", "add voter 100"},
-		{"zones of three, done", "abcd", "xxyz", "", "", "acd-b", ""},
-		{"who leaves does not vote", "abcd", "", "", "b", "abc-d", "add voter 100"},
-		{"three, one leaves: its vote goes first", "abc", "", "", "c", "abc", "add learner 99"},
-		{"then another", "abc", "", "", "c", "ab-c", "add learner 98"},
-		{"three, the leader leaves", "abc", "", "", "a", "abc", "transfer to 98"},
-		{"the leader leaves", "abcd", "", "", "a", "abc-d", "add voter 100"},
-		{"the leader hands over", "abcd", "", "", "a", "abcd", "transfer to 98"},
-		{"the leader of two leaves", "ab", "", "", "a", "a-b", "add voter 98"},
-		{"the leader of two hands over", "ab", "", "", "a", "ab", "transfer to 98"},
+		{"missing member is added", "ab", "", "", "", "a", "add learner 98"},
+		{"missing member is not added while unreachable", "ab", "", "b", "", "a", ""},
+		{"two members: one voter", "ab", "", "", "", "a-b", ""},
+		{"three members: first promotion", "abc", "", "", "", "a-bc", "add voter 98"},
+		{"three members: second promotion", "abc", "", "", "", "ab-c", "add voter 99"},
+		{"three members: last one lags", "abc", "", "", "", "ab-.c", ""},
+		{"three members: two lag", "abc", "", "", "", "a-.b.c", ""},
+		{"three members: one lags, avoid an even number", "abc", "", "", "", "a-b.c", ""},
+		{"four members: three voters", "abcd", "", "", "", "abc-d", ""},
+		{"five members: five voters", "abcde", "", "", "", "abc-de", "add voter 100"},
+		{"five members: one lags", "abcde", "", "", "", "abc-d.e", ""},
+		{"dead voter is replaced", "abcd", "", "b", "", "aBc-d", "add voter 100"},
+		{"dead voter is then demoted", "abcd", "", "b", "", "aBcd", "add learner 98"},
+		{"dead voter stays without a replacement", "abc", "", "b", "", "aBc", ""},
+		{"inactive voter is not replaced", "abcd", "", "", "", "aBc-d", ""},
+		{"two of five dead: one is replaced", "abcdef", "", "bc", "", "aBCde-f", "add voter 102"},
+		{"two of five dead: only one is demoted", "abcdef", "", "bc", "", "aBCdef", "add learner 99"},
+		{"dead voter is demoted first", "abcdef", "", "c", "", "abCdef", "add learner 99"},
+		{"no change that would lose quorum", "abcd", "", "b", "", "aBC-d", ""},
+		{"removed member's voter is dropped immediately", "acd", "", "", "", "aBc-d", "remove 98"},
+		{"removed voter is then replaced", "acd", "", "", "", "ac-d", "add voter 100"},
+		{"removed member's learner is dropped", "ac", "", "", "", "a-Bc", "remove 98"},
+		{"two members left: one voter", "ac", "", "", "", "ac", "add learner 99"},
+		{"one change at a time", "abcdef0", "", "bc", "", "aBCdef-0", "add learner 98"},
+		{"new zone is promoted first", "abcdef", "xxxxyz", "", "", "abcd-ef", "add voter 101"},
+		{"surplus voter is then demoted", "abcdef", "xxxyyz", "", "", "abcdef", "add learner 99"},
+		{"three zones", "abcd", "xxyz", "", "", "abc-d", "add voter 100"},
+		{"three zones: already spread", "abcd", "xxyz", "", "", "acd-b", ""},
+		{"leaving voter is replaced", "abcd", "", "", "b", "abc-d", "add voter 100"},
+		{"three members: leaving one is demoted first", "abc", "", "", "c", "abc", "add learner 99"},
+		{"three members: then another is demoted", "abc", "", "", "c", "ab-c", "add learner 98"},
+		{"three members: leader leaves", "abc", "", "", "a", "abc", "transfer leadership to 98"},
+		{"leaving leader is replaced", "abcd", "", "", "a", "abc-d", "add voter 100"},
+		{"leaving leader transfers leadership", "abcd", "", "", "a", "abcd", "transfer leadership to 98"},
+		{"two members: leader leaves", "ab", "", "", "a", "a-b", "add voter 98"},
+		{"two members: leader transfers leadership", "ab", "", "", "a", "ab", "transfer leadership to 98"},
 	} {
 		s, apply := bootstrapped(t, 1, "a")
 		for i, m := range c.members[1:] {
@@ -110,7 +110,7 @@ func TestVoters(t *testing.T) {
 		for _, m := range c.leaving {
 			apply(NewLeaving(id(string(m)), 1))
 		}
-		// No moves: the only shard stays where it is, or everything is paused.
+		// Pause balancing, so that only configuration changes are expected.
 		apply(NewBalance(true))
 		control, raft := NewController(0), group("a", c.raft)
 		present := func(who string) bool { return !strings.Contains(c.down, who[:1]) }
@@ -120,24 +120,24 @@ func TestVoters(t *testing.T) {
 		got := control.Decide(s, View{Now: now, Raft: raft, Alive: present})
 		for i, a := range got {
 			if p, ok := a.(Propose); ok && strings.HasPrefix(p.description, "move") {
-				got = got[:i] // of the member that leaves
+				got = got[:i] // Ignore the moves that drain the leaving member.
 				break
 			}
 		}
 		if text := formatActions(s, got); text != c.want && !strings.HasPrefix(text, c.want+"; left") {
-			t.Errorf("%s: %q, want %q", c.name, text, c.want)
+			t.Errorf("%s: got %q, want %q", c.name, text, c.want)
 		}
 		raft.Pending = true
 		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: present}) {
 			if _, ok := a.(Propose); !ok {
-				t.Errorf("%s: %v though another change is under way", c.name, a)
+				t.Errorf("%s: got %v while another change is pending", c.name, a)
 			}
 		}
 	}
 }
 
-// TestVotersHaveAnswered: one that is new and has not answered yet is no voter, however
-// short the log is. raft would refuse it.
+// TestUnresponsiveLearnerIsNotPromoted verifies that a learner that has never responded is not promoted, however short
+// the log is. The consensus layer would refuse the change.
 func TestUnresponsiveLearnerIsNotPromoted(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c")
 	apply(NewBalance(true))
@@ -148,8 +148,8 @@ func TestUnresponsiveLearnerIsNotPromoted(t *testing.T) {
 	}
 }
 
-// TestDownBeforeItsCatalog: gossip saw a new member late, so it was called down before it had the catalog. It can
-// send heartbeats only with that, so it must get it although it is down.
+// TestDownMemberBecomesLearner covers a new member that gossip sees so late that it is marked down before it has
+// received the catalog. It needs the catalog to send heartbeats, so it must be added even though it is down.
 func TestDownMemberBecomesLearner(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	apply(NewBalance(true))
@@ -158,13 +158,13 @@ func TestDownMemberBecomesLearner(t *testing.T) {
 		want := map[bool]string{true: "add learner 98"}[alive]
 		view := View{Raft: group("a", "a"), Alive: func(string) bool { return alive }}
 		if got := formatActions(s, NewController(0).Decide(s, view)); got != want {
-			t.Errorf("gossip sees it: %v; %q, want %q", alive, got, want)
+			t.Errorf("alive in gossip = %v: got %q, want %q", alive, got, want)
 		}
 	}
 }
 
-// TestVotersHavePatience: a voter that is down is not replaced at once, a learner that
-// has left hears of it.
+// TestVoterTimeouts verifies that a down voter is not replaced immediately, and that a departed learner stays in the
+// group long enough to learn of its removal.
 func TestVoterTimeouts(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 	raft := group("a", "aBc-d")
@@ -174,20 +174,20 @@ func TestVoterTimeouts(t *testing.T) {
 	at := func(now int64, want string) {
 		t.Helper()
 		if got := formatActions(s, control.Decide(s, View{Now: now, Raft: raft})); got != want {
-			t.Errorf("at %d: %q, want %q", now, got, want)
+			t.Errorf("at %d: got %q, want %q", now, got, want)
 		}
 	}
 	at(1000, "")
 	at(1000+voterReplaceTimeout-1, "")
 	at(1000+voterReplaceTimeout, "add voter 100")
-	at(1001+voterReplaceTimeout, "") // asked for
+	at(1001+voterReplaceTimeout, "") // already requested
 	at(1000+voterReplaceTimeout+reproposeInterval, "add voter 100")
 	apply(NewUp(s.ByID(id("b")), 0, 1))
 	at(20000, "")
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 	at(21000, "")
 	apply(NewLeaving(id("d"), 1))
-	at(22000, "") // it is still there, for its clients
+	at(22000, "") // It is still up and serving its clients.
 	apply(NewDown(s.ByID(id("d")), 0, nil, 1))
 	at(22001, "left d")
 	apply(NewLeft(id("d")))
@@ -206,7 +206,7 @@ func TestMovesBegin(t *testing.T) {
 		}})
 		actions = slices.DeleteFunc(actions, func(a Action) bool { _, ok := a.(Propose); return !ok })
 		if got := formatActions(s, actions); got != want {
-			t.Fatalf("at %d: %s\nwant %s", now, got, want)
+			t.Fatalf("at %d: got %s\nwant %s", now, got, want)
 		}
 		return actions
 	}
@@ -218,48 +218,48 @@ func TestMovesBegin(t *testing.T) {
 	}
 	at(0, "")
 	at(settleTime-1, "")
-	// One at a time between two.
-	begin := at(settleTime, "move shard 0 of epoch 1 from 1 to 2: even")
+	// Only one shard at a time moves between two members.
+	begin := at(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: even")
 	at(settleTime+1, "")
 	apply(begin[0].(Propose).Entry)
 	at(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = at(settleTime+reproposeInterval+1, "move shard 1 of epoch 1 from 1 to 2: even")
+	begin = at(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: even")
 	apply(begin[0].(Propose).Entry)
-	// A third member: after a while it gets its own.
+	// A third member receives its share after settleTime.
 	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
 	raft = group("a", "a-b.c")
 	at(10_000, "")
 	at(10_000+settleTime-1, "")
-	begin = at(10_000+settleTime, "move shard 2 of epoch 1 from 1 to 3: even")
+	begin = at(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: even")
 	apply(begin[0].(Propose).Entry)
-	// The target dies.
+	// The target fails.
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
 	abort := at(14_000, fmt.Sprintf("abort move %d of shard 2", s.Assignment(2).MoveID))
 	apply(abort[0].(Propose).Entry)
 	at(14_001, "")
-	// A member leaves: at once, and paused or not.
+	// Draining starts immediately, even while balancing is paused.
 	commit(1)
 	apply(NewUp(s.ByID(id("c")), 0, 1))
 	apply(NewBalance(true))
 	apply(NewLeaving(id("a"), 1))
-	begin = at(15_000, "move shard 2 of epoch 1 from 1 to 3: evacuate; move shard 4 of epoch 1 from 1 to 2: evacuate")
+	begin = at(15_000, "move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from member 1 to member 2: evacuate")
 	for _, a := range begin {
 		apply(a.(Propose).Entry)
 	}
 	at(15_001, "")
-	// It stays after all: what goes on goes on, nothing else begins.
+	// When the drain is cancelled, moves in progress continue but no new ones start.
 	apply(NewStay(id("a"), 1))
 	at(15_002, "")
 	commit(2)
 	commit(4)
 	at(30_000, "")
 	apply(NewBalance(false))
-	begin = at(30_001, "move shard 3 of epoch 1 from 1 to 3: even")
+	begin = at(30_001, "move shard 3 at epoch 1 from member 1 to member 3: even")
 	apply(begin[0].(Propose).Entry)
 	commit(3)
-	at(30_002, "") // a 3, b 3, c 2
-	// Nothing is given to who is not alive for serf.
+	at(30_002, "") // a has 3 shards, b has 3 and c has 2.
+	// A member that is not alive in gossip receives no shards.
 	apply(NewJoin(testMember("d", 1, 'd'), nil, 1))
 	at(40_000, "")
 	at(50_000, "")
@@ -275,7 +275,7 @@ func TestLoads(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	var none *Loads
 	if none.Load(0) != 0 || none.Keys(s, 1) != nil {
-		t.Error("nothing is known")
+		t.Error("nil Loads returned data")
 	}
 	var l Loads
 	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 50, 0}, {1, 6, 60, 0}, {-1, 1, 1, 0}, {9, 1, 1, 0}})
@@ -286,26 +286,26 @@ func TestLoads(t *testing.T) {
 	apply(NewMoveBegin(1, 1, id("b")))
 	apply(NewMoveCommit(1, s.Assignment(1).MoveID))
 	if l.Load(1) != 60 || fmt.Sprint(l.Keys(s, 1), l.Keys(s, 2)) != "[{0 5}] [{1 6}]" {
-		t.Error("what the last owner said of a shard counts until the new one has told")
+		t.Error("the previous primary's report must count until the new primary reports")
 	}
 	apply(rejoinEntry("a", 2, 'a', l.Keys(s, 1), 9))
 	if p := s.Assignment(0); p.LostKeys != 5 || l.Keys(s, 1) != nil {
 		t.Errorf("%+v %v", p, l.Keys(s, 1))
 	}
 	if s.ByNumber(1).State != topology.Up {
-		t.Error("who joins is up")
+		t.Error("the rejoined member is not up")
 	}
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 6}]" {
-		t.Errorf("after the last owner was started again: %v", l.Keys(s, 2))
+		t.Errorf("after the previous primary restarted: %v", l.Keys(s, 2))
 	}
 	l.Report(s, id("b"), 1, []ShardLoad{{1, 7, 70, 0}})
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 7}]" {
-		t.Errorf("once the new owner has told: %v", l.Keys(s, 2))
+		t.Errorf("after the new primary reported: %v", l.Keys(s, 2))
 	}
 }
 
-// A node that has just got a shard and dies has lost what the shard had when it came,
-// once: what is said of a shard is void when it has lost its data, or has moved on.
+// TestKeysOfMovedShard verifies that a node that fails just after receiving a shard loses the key count that the
+// previous primary reported. That report counts only once, and is ignored after a data loss or a further move.
 func TestKeysOfMovedShard(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	var l Loads

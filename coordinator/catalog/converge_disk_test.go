@@ -7,15 +7,15 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// storage is what a process of a clusterWorld has of shards. Their data is a number, which grows with each write.
+// storage is the shard data of a simulated process. A shard's data is a number that increases with each write.
 type storage struct {
-	disk             uint64         // 0: there is none
+	disk             uint64         // 0 if the process has no disk
 	stored           map[int]onDisk // by shard
-	open             map[int]uint64 // epochs of the shards that it serves
-	moved            map[uint64]int // data by the move that has brought it
-	sealed           map[int]uint64 // shards that are being handed over, with their epochs
-	switchoverTarget *process       // that is to get them, nil: none are
-	restartDeadline  int64          // until when it tries to hand over what it has, before it ends; 0: it does not end
+	open             map[int]uint64 // the epoch of each shard that the process serves
+	moved            map[uint64]int // data received by moves, by move ID
+	sealed           map[int]uint64 // the epoch of each shard that is sealed for a switchover
+	switchoverTarget *process       // the target of the switchover in progress, or nil
+	restartDeadline  int64          // deadline for handing off shards in a graceful restart, or 0
 }
 
 type onDisk struct {
@@ -46,7 +46,7 @@ func (p *process) store(k topology.StoredShard, data int) {
 	}
 }
 
-// serve opens the shards that a process has, and writes to them.
+// serve opens the shards assigned to p and writes to them.
 func (w *clusterWorld) serve(p *process, m *Member) {
 	number := m.Number
 	if m.State == topology.Down {
@@ -63,7 +63,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		}
 		if p.open[i] != now.Epoch {
 			if w.rng.IntN(4) == 0 {
-				continue // it hears of it later
+				continue // It learns of the assignment later.
 			}
 			data := 0
 			if k, ok := p.stored[i]; ok && now.Matches(k.StoredShard) {
@@ -79,7 +79,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				data = p.moved[now.SourceMoveID]
 			}
 			if data != w.written[i] {
-				w.t.Fatalf("shard %d opens at node %d with data %d, not %d: %+v, %+v", i, number, data, w.written[i], now, p.stored[i])
+				w.t.Fatalf("shard %d opened on node %d with data %d, want %d: %+v, %+v", i, number, data, w.written[i], now, p.stored[i])
 			}
 			p.open[i] = now.Epoch
 			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)
@@ -91,7 +91,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		if p.sealed[i] == now.Epoch {
 			continue
 		}
-		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
+		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // Otherwise the shard is sealed.
 			w.written[i]++
 			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
 			w.replicateWrite(p, m.IncarnationID, i, &now, w.written[i])
@@ -99,7 +99,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 	}
 }
 
-// bring gives a shard's data to the target of its move, and tells whether it is there.
+// transfer copies a shard's data to the target of its move, and reports whether the target has it.
 func (w *clusterWorld) transfer(shard int) bool {
 	now := w.s.Assignment(shard)
 	from, to := w.processOf(now.Primary), w.processOf(now.MoveTarget)
@@ -118,7 +118,7 @@ func (w *clusterWorld) transfer(shard int) bool {
 	return true
 }
 
-// of returns the process that the catalog has for a member, nil if it does not run.
+// processOf returns the process that is member n's current incarnation, or nil if it is not running.
 func (w *clusterWorld) processOf(n topology.MemberNumber) *process {
 	m := w.s.ByNumber(n)
 	for _, p := range w.nodes {
@@ -136,7 +136,8 @@ func (w *clusterWorld) assignments() (all []topology.Assignment) {
 	return all
 }
 
-// checkLoss: a shard's data is lost only with a process that has it in memory only, or if it is given up.
+// checkLoss verifies that a shard loses its data only if the data was in memory alone, or an operator removed its
+// primary.
 func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *Entry, r Result) {
 	join := e.GetJoin().GetMember()
 	if r.Refused == DataAbandoned {
@@ -153,10 +154,11 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *E
 			continue
 		}
 		if safe[i] {
-			w.t.Fatalf("seed %d: %v loses shard %d, of which there is a copy: %+v, then %+v", w.seed, e, i, was, now)
+			w.t.Fatalf("seed %d: %v lost shard %d even though it has a replica: %+v, then %+v", w.seed, e, i, was, now)
 		}
-		if join.GetDiskId() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 { // else its process may have ended before the disk had it
-			w.t.Fatalf("%v loses the data of shard %d, which is on a disk: %+v, then %+v", e, i, was, now)
+		// After a promotion, the process may have ended before the shard reached its disk.
+		if join.GetDiskId() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 {
+			w.t.Fatalf("%v lost shard %d even though it is on disk: %+v, then %+v", e, i, was, now)
 		}
 		w.written[i] = 0
 	}

@@ -8,25 +8,26 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// partners are those who get a process's log, and what it has of others' logs. Both end with the process.
+// replication holds a process's links to its replicas, and its own replicas of other primaries. Both are lost when the
+// process ends.
 type replication struct {
 	links       map[topology.Replica]*replicaLink
 	standby     map[topology.IncarnationID]*standby
-	pausedUntil int64 // until when it does nothing, and does not know of it
-	heartbeatAt int64 // its last heartbeat
+	pausedUntil int64 // the process is paused until this time, without noticing
+	heartbeatAt int64 // time of its last heartbeat
 }
 
 func newReplication() replication {
 	return replication{links: map[topology.Replica]*replicaLink{}, standby: map[topology.IncarnationID]*standby{}}
 }
 
-// standby is what a process has of another one's log.
+// standby is a process's replica of another process's log.
 type standby struct {
-	data     map[int]int    // of shards
-	arriving map[uint64]int // of shards that move there, by the number of the move
+	data     map[int]int    // by shard
+	arriving map[uint64]int // shards that are moving to the primary, by move ID
 }
 
-// get returns the data of a shard as it was assigned.
+// get returns the shard's data for the given assignment, or -1.
 func (s *standby) get(shard int, at *topology.Assignment) int {
 	if s == nil {
 		return -1
@@ -40,13 +41,13 @@ func (s *standby) get(shard int, at *topology.Assignment) int {
 	return -1
 }
 
-// partner is a process that is to have a copy.
+// replicaLink is a primary's link to one replica.
 type replicaLink struct {
 	to          *process
 	incarnation uint64
-	shards      map[int]uint64 // shards, with their epochs
-	gating      bool           // nothing is acknowledged that it does not have, as the catalog may count it
-	closing     bool           // its link is broken, or it is not needed
+	shards      map[int]uint64 // the epoch of each shard that the replica holds
+	gating      bool           // writes wait for this replica, because the catalog may list it as in sync
+	closing     bool           // the link is broken or no longer needed
 }
 
 func (t *replicaLink) connected(now int64) bool {
@@ -62,7 +63,7 @@ func (t *replicaLink) standby(of topology.IncarnationID) *standby {
 	return s
 }
 
-// stalled tells whether a process can acknowledge nothing, as it waits for a partner that has not all.
+// stalled reports whether p cannot acknowledge writes because it is waiting for a replica that is not receiving them.
 func (w *clusterWorld) stalled(p *process) bool {
 	for _, t := range p.links {
 		if t.gating && (t.closing || !t.connected(w.now)) {
@@ -72,7 +73,7 @@ func (w *clusterWorld) stalled(p *process) bool {
 	return false
 }
 
-// pass gives the data of a shard to the partners that follow it.
+// replicateWrite sends a shard's data to the replicas that hold the shard.
 func (w *clusterWorld) replicateWrite(p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int) {
 	for _, t := range p.links {
 		if !t.connected(w.now) {
@@ -89,7 +90,7 @@ func (w *clusterWorld) replicateWrite(p *process, of topology.IncarnationID, sha
 	}
 }
 
-// arrive gives the data of a move to the partners that get the log now.
+// replicateMove sends an incoming move's data to the replicas that are currently connected.
 func (w *clusterWorld) replicateMove(p *process, of topology.IncarnationID, move uint64, data int) {
 	for _, t := range p.links {
 		if t.connected(w.now) {
@@ -98,7 +99,7 @@ func (w *clusterWorld) replicateMove(p *process, of topology.IncarnationID, move
 	}
 }
 
-// share makes what holders have of shards that were just taken over a part of their copies of the heir.
+// adoptSurvivors moves the surviving replicas' data for newly promoted shards into their replicas of the new primary.
 func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
@@ -114,7 +115,7 @@ func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 	}
 }
 
-// copy lets a process look after its partners, as its shell does.
+// manageReplicas adds, syncs and drops p's replicas, as the real replication layer does.
 func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 	var all []topology.Member
 	for _, m := range w.s.Members() {
@@ -125,7 +126,7 @@ func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 		other, to := w.s.ByNumber(n), w.processOf(n)
 		at := topology.Replica{Member: n, IncarnationID: other.IncarnationID}
 		if wanted[at] = true; p.links[at] == nil && to != nil {
-			delete(to.replication.standby, m.IncarnationID) // from an earlier link
+			delete(to.replication.standby, m.IncarnationID) // left over from an earlier link
 			p.links[at] = &replicaLink{to: to, incarnation: to.m.Incarnation, shards: map[int]uint64{}}
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
@@ -134,7 +135,7 @@ func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 		t := p.links[at]
 		now := w.s.ByNumber(at.Member)
 		if now == nil || now.IncarnationID != at.IncarnationID {
-			delete(p.links, at) // that process is over
+			delete(p.links, at) // That incarnation has ended.
 			continue
 		}
 		switch t.closing = t.closing || !t.connected(w.now) || ready && !wanted[at]; {
@@ -152,14 +153,14 @@ func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 	}
 }
 
-// fill gives a partner the shards that it lacks, and tells the catalog.
+// fullSync sends a replica the shards that it lacks, and proposes the result to the catalog.
 func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
 	var present, underReplicated []topology.StoredShard
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
 		if _, came := p.moved[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
 			if _, complete := t.standby(m.IncarnationID).arriving[now.MoveID]; !complete {
-				return // it waits for the end of the move
+				return // Wait for the move to finish.
 			}
 		}
 		if now.Primary != m.Number || p.open[i] != now.Epoch {
@@ -169,7 +170,7 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
 		t.standby(m.IncarnationID).data[i] = w.written[i]
 		k := topology.StoredShard{Shard: i, Epoch: now.Epoch}
 		present = append(present, k)
-		everywhere := true // where the catalog has a copy; others may be about to be added
+		everywhere := true // on every in-sync replica; others may be about to be added
 		for _, at := range m.InSync {
 			everywhere = everywhere && (at.Member == 0 || p.links[at] != nil && p.links[at].shards[i] == now.Epoch)
 		}
@@ -185,7 +186,7 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
 	}
 }
 
-// ask proposes an entry, which may come twice. then, if not nil, gets each result.
+// submit proposes an entry, sometimes twice. then, if not nil, receives each result.
 func (w *clusterWorld) submit(e *Entry, then func(Result)) {
 	if then != nil {
 		w.callbacks[e] = then
@@ -196,7 +197,7 @@ func (w *clusterWorld) submit(e *Entry, then func(Result)) {
 	}
 }
 
-// view is what the leader knows.
+// view returns the leader's view of the cluster.
 func (w *clusterWorld) view() View {
 	return View{
 		Now: w.now, At: w.now, Raft: w.raft(), Loads: &w.loads,
@@ -214,8 +215,8 @@ func (w *clusterWorld) view() View {
 	}
 }
 
-// checkCopies: whoever the catalog has as a copy of a member's log has all that the member has ever acknowledged, but for bare
-// shards of which it is no holder.
+// checkReplicas verifies that every in-sync replica holds all acknowledged writes, except for under-replicated shards
+// of which it is not a surviving replica.
 func (w *clusterWorld) checkReplicas() {
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
@@ -223,14 +224,14 @@ func (w *clusterWorld) checkReplicas() {
 		for _, c := range primary.InSync {
 			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.ReplicatedOn(c.IncarnationID) {
 				if data := to.replication.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
-					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
+					w.t.Fatalf("seed %d at %d: member %d is an in-sync replica of %d, but its shard %d has data %d, want %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
 			}
 		}
 	}
 }
 
-// survivors tells of which shards there is a copy at a process that is there.
+// survivors reports, for each shard, whether a live replica holds it.
 func (w *clusterWorld) survivors() (all []bool) {
 	survives := map[topology.MemberNumber]bool{}
 	for i := range w.s.Members() {

@@ -7,7 +7,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// exchange hands over what a process that rests has, and gives back what others have lent it, as partner.Partners does.
+// runSwitchovers hands off a restarting process's shards, and returns shards to their preferred primaries, as the real
+// replication layer does.
 func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 	if p.restartDeadline != 0 && (w.now > p.restartDeadline || w.s.ShardCount(m.Number) == 0 && m.Restarting) && w.hasQuorumWithout(p) {
 		if p.up = false; w.now > quietFrom {
@@ -15,7 +16,7 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 		}
 		return
 	}
-	for i := range w.s.Shards() { // back to whom they belong
+	for i := range w.s.Shards() { // Return shards to their preferred primaries.
 		now := w.s.Assignment(i)
 		preferred := w.s.ByNumber(now.PreferredPrimary)
 		if now.Primary == m.Number && preferred != nil && preferred.State == topology.Up {
@@ -43,7 +44,7 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 	}
 }
 
-// hand makes a process the owner of shards, of which it is given a copy if it has none.
+// switchover transfers shards to another process, first giving it a replica if it has none.
 func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []int, temporary bool) {
 	var stored []topology.StoredShard
 	other := w.s.ByID(to.m.ID)
@@ -73,7 +74,8 @@ func (w *clusterWorld) switchover(p *process, m *Member, to *process, shards []i
 			p.switchoverTarget = nil
 		case r.Refused != StaleEpoch:
 			w.submit(NewReplicaDrop(me, other.incarnationRef(), false), func(r Result) {
-				if r.Refused == Accepted && p.switchoverTarget == to { // no late entry has an effect
+				// A delayed switchover entry can no longer take effect.
+				if r.Refused == Accepted && p.switchoverTarget == to {
 					p.switchoverTarget = nil
 					clear(p.sealed)
 				}

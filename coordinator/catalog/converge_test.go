@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// clusterWorld is a whole cluster around one catalog: processes that start, crash, come
-// back with and without their logs, and leave; a raft group reduced to who votes; moves
-// that take their time. Entries of the leader are carried out at once, or late.
+// clusterWorld simulates a whole cluster around one catalog. Processes start, crash, return with or without their logs,
+// and leave. The Raft group is reduced to its configuration, moves take time, and the leader's entries may be applied
+// late or lost.
 type clusterWorld struct {
 	t            *testing.T
 	rng          *rand.Rand
@@ -27,13 +27,13 @@ type clusterWorld struct {
 	leases       LeaseManager
 	loads        Loads
 	due          map[int64][]*Entry
-	moves        map[uint64]int64 // when they will be done
-	weights      []int64          // of shards
-	written      []int            // how often each shard's data was changed since it was empty
+	moves        map[uint64]int64 // completion time, by move ID
+	weights      []int64          // load, by shard
+	written      []int            // the number of writes to each shard since it was last empty
 	actions      int
-	fromDisk     int // shards that have opened with data from a disk
-	failedOver   int // with that of a copy
-	switchedOver int // that was handed over
+	fromDisk     int // shards opened from disk
+	failedOver   int // shards opened after a failover
+	switchedOver int // shards opened after a switchover
 	callbacks    map[*Entry]func(Result)
 	seed         uint64
 }
@@ -41,7 +41,7 @@ type clusterWorld struct {
 type process struct {
 	m       Member
 	up      bool
-	removed bool // forgotten, or has left
+	removed bool // the member was removed or has left
 	since   int64
 	storage
 	replication
@@ -62,7 +62,7 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	return w
 }
 
-// start starts another process.
+// start adds a new process.
 func (w *clusterWorld) start() {
 	n := uint64(len(w.nodes) + 1)
 	m := testMember("a", 1, n*100)
@@ -94,7 +94,7 @@ func (w *clusterWorld) apply(e *Entry) {
 	}
 }
 
-// node returns the process with this raft id, nil if its log is lost.
+// node returns the process with the given Raft ID, or nil if that log is lost.
 func (w *clusterWorld) node(raft uint64) *process {
 	for _, p := range w.nodes {
 		if p.m.RaftID == raft && !p.removed {
@@ -104,8 +104,8 @@ func (w *clusterWorld) node(raft uint64) *process {
 	return nil
 }
 
-// safe tells whether most voters have their logs still without p's, so that the group
-// can go on one day.
+// canLoseLog reports whether a majority of voters would still have their logs without the given process, so that the
+// group can eventually recover.
 func (w *clusterWorld) canLoseLog(without *process) bool {
 	voters, complete := 0, 0
 	for _, p := range w.peers {
@@ -119,7 +119,7 @@ func (w *clusterWorld) canLoseLog(without *process) bool {
 	return complete > voters/2
 }
 
-// bears tells whether there is a quorum without p.
+// hasQuorumWithout reports whether a quorum of voters is up without p.
 func (w *clusterWorld) hasQuorumWithout(p *process) bool {
 	voters, live := 0, 0
 	for _, peer := range w.peers {
@@ -133,7 +133,7 @@ func (w *clusterWorld) hasQuorumWithout(p *process) bool {
 	return live > voters/2
 }
 
-// lead keeps a leader while most voters are up.
+// ensureLeader maintains a leader while a majority of voters is up.
 func (w *clusterWorld) ensureLeader() {
 	var live []*process
 	voters := 0
@@ -156,7 +156,7 @@ func (w *clusterWorld) ensureLeader() {
 }
 
 func (w *clusterWorld) elect(p *process) {
-	for len(w.due) > 0 { // what is committed it has carried out
+	for len(w.due) > 0 { // A new leader has applied everything that was committed.
 		at := slices.Min(slices.Collect(maps.Keys(w.due)))
 		for _, e := range w.due[at] {
 			w.apply(e)
@@ -180,7 +180,7 @@ func (w *clusterWorld) propose(e *Entry) {
 	}
 }
 
-// turn is 100 ms.
+// tick advances the simulation by 100 ms.
 func (w *clusterWorld) tick() {
 	w.now += 100
 	if w.ensureLeader(); w.leader == nil {
@@ -203,7 +203,7 @@ func (w *clusterWorld) tick() {
 	w.checkReplicas()
 }
 
-// beats lets all processes join and send heartbeats, and those that have left end.
+// runProcesses lets each process join, serve and send heartbeats, and stops those that have left.
 func (w *clusterWorld) runProcesses() {
 	for _, p := range w.nodes {
 		if !p.up || p.removed || w.now < p.pausedUntil {
@@ -224,7 +224,7 @@ func (w *clusterWorld) runProcesses() {
 				w.leases.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
 			}
 			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.votes(p.m.RaftID) {
-				w.propose(NewLeft(p.m.ID)) // as a node does that is to end
+				w.propose(NewLeft(p.m.ID)) // as a real node does when it shuts down
 			}
 			for i := range w.s.Shards() {
 				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{{i, w.weights[i], w.weights[i], 0}})
@@ -265,13 +265,13 @@ func (w *clusterWorld) act(a Action) {
 	switch a := a.(type) {
 	case Propose:
 		if b := a.Entry.GetMoveBegin(); b != nil && w.s.Assignment(int(b.GetShard())).MoveTarget != 0 {
-			w.t.Fatalf("%v, which moves already", a)
+			w.t.Fatalf("%v, but the shard is already moving", a)
 		}
 		w.propose(a.Entry)
 	case Transfer:
 		n := w.node(a.RaftID)
 		if n == nil || !n.up {
-			w.t.Fatalf("%v, which is not there", a)
+			w.t.Fatalf("%v, but that node is not running", a)
 		}
 		if w.rng.IntN(3) > 0 {
 			w.elect(n)
@@ -291,7 +291,7 @@ func (w *clusterWorld) act(a Action) {
 	}
 }
 
-// checkQuorum: as far as the catalog knows, no change of who votes loses the quorum.
+// checkQuorum verifies that a configuration change keeps a quorum of voters that the catalog considers up.
 func (w *clusterWorld) checkQuorum(a ConfChange) {
 	voters, live := 0, 0
 	for _, p := range w.peers {
@@ -304,11 +304,11 @@ func (w *clusterWorld) checkQuorum(a ConfChange) {
 		}
 	}
 	if live <= voters/2 || voters > MaxVoters+1 {
-		w.t.Fatalf("after %v %d of %d voters are up: %+v", a, live, voters, w.peers)
+		w.t.Fatalf("after %v, %d of %d voters are up: %+v", a, live, voters, w.peers)
 	}
 }
 
-// finish ends the moves whose time has come.
+// finishMoves commits the moves that are due.
 func (w *clusterWorld) finishMoves() {
 	for i := range w.s.Shards() {
 		p := w.s.Assignment(i)
@@ -337,11 +337,11 @@ func (w *clusterWorld) checkMoves() {
 		}
 	}
 	if total > MaxMoves {
-		w.t.Fatalf("%d moves at once", total)
+		w.t.Fatalf("%d concurrent moves", total)
 	}
 }
 
-// happen lets something happen to a process.
+// randomEvent applies a random event to a random process.
 func (w *clusterWorld) randomEvent() {
 	p := w.nodes[w.rng.IntN(len(w.nodes))]
 	m := w.s.ByID(p.m.ID)
@@ -375,7 +375,7 @@ func (w *clusterWorld) randomEvent() {
 					w.apply(first)
 				}
 				w.apply(e)
-				if p.removed = w.rng.IntN(2) == 0; !p.removed { // it comes back, with data that was given up
+				if p.removed = w.rng.IntN(2) == 0; !p.removed { // It will return with its abandoned data.
 					p.m.RaftID++
 				}
 			}
@@ -383,7 +383,7 @@ func (w *clusterWorld) randomEvent() {
 	}
 }
 
-// restart brings a process back, perhaps without its log.
+// restart restarts a process, possibly without its log.
 func (w *clusterWorld) restart(p *process) {
 	if w.rng.IntN(3) == 0 && w.canLoseLog(p) {
 		p.m.RaftID++
@@ -393,13 +393,13 @@ func (w *clusterWorld) restart(p *process) {
 	p.open, p.moved, p.replication, p.restartDeadline, p.sealed, p.switchoverTarget = map[int]uint64{}, map[uint64]int{}, newReplication(), 0, map[int]uint64{}, nil
 }
 
-var seeds = flag.Uint64("seeds", 30, "how many worlds TestClusterConverges has")
+var seeds = flag.Uint64("seeds", 30, "number of seeds that TestClusterConverges runs")
 
-// quietFrom is when processes cease to end for good.
+// quietFrom is the time at which faults stop and all processes return.
 const quietFrom = 60_000
 
-// TestClusterConverges: whatever has happened, in the end shards are even, the right
-// number votes, and nothing is done any more.
+// TestClusterConverges verifies that after any sequence of faults the shards end up balanced, the number of voters is
+// correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
 	acts, stored, failedOver, switchedOver := 0, 0, 0, 0
 	for seed := range *seeds {
@@ -417,7 +417,7 @@ func TestClusterConverges(t *testing.T) {
 		}
 		for w.now < 150_000 {
 			if w.now%10_000 == 0 && w.leader != nil {
-				w.control.Rebalance(w.now) // or moves for load would take minutes
+				w.control.Rebalance(w.now) // Load balancing would otherwise take minutes.
 			}
 			w.tick()
 		}
@@ -430,15 +430,15 @@ func TestClusterConverges(t *testing.T) {
 			return
 		}
 	}
-	if t.Logf("%d actions, %d shards with data from disks, %d taken over, %d handed over", acts, stored, failedOver, switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
-		t.Error("nothing was tested")
+	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", acts, stored, failedOver, switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
+		t.Error("the simulation did not exercise every path")
 	}
 }
 
 func (w *clusterWorld) checkEnd(seed uint64) {
 	t, least, most := w.t, MaxShards, 0
 	if w.actions > 0 {
-		t.Errorf("seed %d: %d actions when all should be quiet", seed, w.actions)
+		t.Errorf("seed %d: %d actions after the cluster should have converged", seed, w.actions)
 	}
 	if w.leader == nil {
 		t.Fatalf("seed %d: no leader", seed)
@@ -452,7 +452,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		if m.State != topology.Up || w.node(m.RaftID) == nil {
 			t.Errorf("seed %d: member %d is %v", seed, m.Number, m.State)
 		}
-		if m.Witness { // which has no shards or copies, as check sees to
+		if m.Witness { // State.check verifies that it has no shards or replicas.
 			continue
 		}
 		owned := w.s.ShardCount(m.Number)
@@ -462,18 +462,18 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 			replicas += boolToInt(c.Member != 0)
 		}
 		if replicas != min(w.s.ReplicationFactor(), dataNodes)-1 {
-			t.Errorf("seed %d: member %d has %d copies", seed, m.Number, replicas)
+			t.Errorf("seed %d: member %d has %d replicas", seed, m.Number, replicas)
 		}
 	}
 	if most-least > 1 {
-		t.Errorf("seed %d: from %d to %d shards a member", seed, least, most)
+		t.Errorf("seed %d: members have between %d and %d shards", seed, least, most)
 	}
 	for i := range w.s.Shards() {
 		if w.s.Assignment(i).MoveTarget != 0 {
-			t.Errorf("seed %d: shard %d still moves", seed, i)
+			t.Errorf("seed %d: shard %d is still moving", seed, i)
 		}
 		if w.s.Assignment(i).UnderReplicated && w.s.ReplicationFactor() > 1 && dataNodes > 1 {
-			t.Errorf("seed %d: shard %d is in no copy", seed, i)
+			t.Errorf("seed %d: shard %d is under-replicated", seed, i)
 		}
 	}
 	voters, zones, all := 0, map[string]int{}, map[string]bool{}
@@ -483,7 +483,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 	for _, p := range w.peers {
 		m := w.s.ByRaftID(p.ID)
 		if m == nil {
-			t.Fatalf("seed %d: %d is a stranger", seed, p.ID)
+			t.Fatalf("seed %d: raft peer %d is not a member", seed, p.ID)
 		}
 		if p.Voter {
 			voters++
@@ -494,6 +494,6 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		t.Errorf("seed %d: %d voters, %d peers, %d members", seed, voters, len(w.peers), len(members))
 	}
 	if len(zones) != min(voters, len(all)) {
-		t.Errorf("seed %d: voters in %d zones of %d", seed, len(zones), len(all))
+		t.Errorf("seed %d: voters are in %d of %d zones", seed, len(zones), len(all))
 	}
 }

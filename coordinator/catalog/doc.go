@@ -1,23 +1,25 @@
-// Package catalog is what the cluster agrees on: its members, the assignments of shards to them, and the settings and
-// scripts of all nodes. It has four pure engines, which a shell feeds with time, messages and the log.
+// Package catalog defines the metadata that the cluster agrees on through Raft: its members, the assignment of shards
+// to them, and the settings, scripts and functions that all nodes share. It contains four pure state machines, which
+// package cluster drives with time, messages and log entries.
 //
-// State is the state machine of the catalog's raft group. Every member applies the same entries in the same order. An
-// entry changes something, and the epoch grows by one; or it is refused and changes nothing. Entries name the epoch,
-// incarnation, term or move that their proposer knew, so that a late or doubled one is refused.
+// State is the replicated state machine. Every member applies the same entries in the same order. An entry that changes
+// the state increments the epoch, and a refused entry changes nothing. Entries carry the epoch, incarnation, term or
+// move ID that their proposer saw, so late and duplicate entries have no effect.
 //
-// Lease, on every node, tells whether the node may serve. Arbiter, at the leader, has the other end of the leases, and
-// decides which members are down.
+// Lease runs on every node and determines whether the node may serve. LeaseManager runs on the leader, grants the
+// leases and decides which members are down.
 //
-//   - A node may serve for LeaseTime, by its own monotonic clock, after it sent the newest heartbeat that was
-//     acknowledged.
-//   - The leader calls a node down when it has not acknowledged a heartbeat of it for DownAfter, by its own clock.
+//   - A node may serve until LeaseDuration after it sent its latest acknowledged heartbeat, measured on its own
+//     monotonic clock.
+//   - The leader marks a node down when it has not acknowledged a heartbeat from it for DownAfter, measured on the
+//     leader's clock.
 //
-// An acknowledgement is later than the sending of its heartbeat. So a node stops serving before others take it
-// for down, as long as no clock runs by a quarter faster than another (DownAfter/LeaseTime). These clocks must
-// go on while a machine is suspended. Before the leader acknowledges a heartbeat it must confirm with a quorum
-// that it still leads, and apply all that was committed by then.
+// A heartbeat is always sent before it is acknowledged. A node therefore stops serving before it is marked down,
+// provided that no clock runs more than 25% faster than another (DownAfter/LeaseDuration) and that the clocks keep
+// running while a machine is suspended. Before acknowledging a heartbeat, the leader must confirm its leadership with a
+// quorum and apply all entries committed by then.
 //
-// Controller, at the leader, decides which members vote in the catalog's group, and which shards move, so that
-// the cluster becomes even and members that leave become empty. It only reads the state and makes proposals, so
-// nothing is lost with it when the leader changes.
+// Controller runs on the leader. It chooses the Raft voters, starts failovers, and moves shards to balance the cluster
+// and to drain leaving members. It only reads the state and makes proposals, so nothing is lost when the leader
+// changes.
 package catalog

@@ -8,18 +8,18 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Entry is an entry of the log. A proposer that waits for its result sets Request to a unique number. Times are in Unix
-// milliseconds.
+// Entry is an entry in the catalog's Raft log. A proposer that waits for the result sets Request to a unique number.
+// Timestamps are in Unix milliseconds.
 type Entry = troupev1.CatalogEntry
 
-// Keys is how many keys a shard has, as its owner reported last.
+// KeyCount is the number of keys in a shard, as last reported by its primary.
 type KeyCount struct {
 	Shard int
 	Keys  int64
 }
 
-// NewBootstrap founds a cluster with the member m, whose number is not needed. settings are pairs of name and
-// value, and hold for all nodes.
+// NewBootstrap returns an entry that creates a cluster with m as its first member. m.Number is ignored. settings holds
+// the initial cluster-wide settings as name-value pairs.
 func NewBootstrap(id, name string, shards int, m Member, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Bootstrap{Bootstrap: &troupev1.CatalogBootstrap{
 		ClusterId: []byte(id), Cluster: []byte(name), Shards: uint32(shards), Member: m.encodeSelf(), At: at,
@@ -27,27 +27,27 @@ func NewBootstrap(id, name string, shards int, m Member, at int64, settings ...s
 	}}}
 }
 
-// describe returns what a process says of itself, which is m's and runs this version.
+// encodeSelf returns the description that m submits when it bootstraps or joins a cluster.
 func (m *Member) encodeSelf() *troupev1.CatalogMember {
 	e := m.encode()
 	e.MinClusterVersion, e.MaxClusterVersion = minClusterVersion, ClusterVersion
 	return e
 }
 
-// NewLead opens a leader's term.
+// NewLead returns the entry that records the start of a leader's term.
 func NewLead(term uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Lead{Lead: &troupev1.CatalogLead{Term: term}}}
 }
 
-// NewJoin makes m a member, or one again. The catalog sets its number and state. It is refused if the cluster
-// has other values for these settings, pairs of name and value.
+// NewJoin returns an entry that adds m to the cluster, or readmits it. The catalog assigns its number and state. The
+// entry is refused if the cluster's values differ from settings, which holds name-value pairs.
 func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
 		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
 	}}}
 }
 
-// Keep adds to a NewJoin the data that the member's disk has, at most one of each shard.
+// AddStoredShards adds the shards that are on the member's disk to a join entry. Each shard may appear at most once.
 func AddStoredShards(join *Entry, stored []topology.StoredShard) {
 	join.GetJoin().StoredShards = append(join.GetJoin().StoredShards, encodeStoredShards(stored)...)
 }
@@ -59,37 +59,38 @@ func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogSto
 	return e
 }
 
-// NewDown says that m's lease has run out.
+// NewDown returns an entry that marks m down because its lease has expired.
 func NewDown(m *Member, term uint64, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Down{Down: &troupev1.CatalogDown{
 		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch, Keys: encodeKeys(keys),
 	}}}
 }
 
-// NewUp says that m sends heartbeats again.
+// NewUp returns an entry that marks m up because it is sending heartbeats again.
 func NewUp(m *Member, term uint64, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Up{Up: &troupev1.CatalogUp{
 		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch,
 	}}}
 }
 
-// NewLeaving makes the member with this identity leave: its shards will move to others.
+// NewLeaving returns an entry that starts draining the member with the given ID, so that its shards move to other
+// members.
 func NewLeaving(id string, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Leaving{Leaving: &troupev1.CatalogLeaving{Id: []byte(id), At: at}}}
 }
 
-// NewStay takes NewLeaving back.
+// NewStay returns an entry that cancels NewLeaving.
 func NewStay(id string, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Stay{Stay: &troupev1.CatalogStay{Id: []byte(id), At: at}}}
 }
 
-// NewLeft ends the membership of a member that is leaving and owns nothing.
+// NewLeft returns an entry that removes a leaving member once it has no shards.
 func NewLeft(id string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Left{Left: &troupev1.CatalogLeft{Id: []byte(id)}}}
 }
 
-// NewForget ends the membership of a member that is down, and says which members open its shards, empty. It
-// returns the error with which the entry would be refused.
+// NewRemove returns an entry that removes a member that is down, and chooses the members on which its shards restart
+// empty. If the entry would be refused, NewRemove returns that Refusal instead.
 func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) {
 	m := s.ByID(id)
 	switch {
@@ -124,13 +125,13 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 	return &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: e}}, nil
 }
 
-// placeable returns the members for placement.Plan.
+// placementMembers returns the members in the form that placement.Plan expects.
 func (s *State) placementMembers() []placement.Member {
 	var members []placement.Member
 	for i := range s.members {
 		m := &s.members[i]
 		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State}
-		if m.Restarting { // it hands its shards over by itself
+		if m.Restarting { // It hands off its shards itself, by switchover.
 			p.State = topology.Down
 		}
 		if !m.Witness {
@@ -140,29 +141,30 @@ func (s *State) placementMembers() []placement.Member {
 	return members
 }
 
-// NewMoveBegin starts to move a shard that has this epoch to the member with this
-// identity.
+// NewMoveBegin returns an entry that starts moving a shard to the member with ID to, provided that the shard is still
+// at the given epoch.
 func NewMoveBegin(shard int, epoch uint64, to string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveBegin{MoveBegin: &troupev1.CatalogMoveBegin{
 		Shard: uint32(shard), Epoch: epoch, To: []byte(to),
 	}}}
 }
 
-// NewMoveCommit gives the shard to the move's target. That must have all its data, and nobody may serve it now.
+// NewMoveCommit returns an entry that makes the move's target the shard's primary. The target must hold all of the
+// data, and no node may be serving the shard.
 func NewMoveCommit(shard int, move uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveCommit{MoveCommit: &troupev1.CatalogMoveCommit{
 		Shard: uint32(shard), Move: move,
 	}}}
 }
 
-// NewMoveAbort ends a move without a change of owners.
+// NewMoveAbort returns an entry that cancels a move and leaves the primary unchanged.
 func NewMoveAbort(shard int, move uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveAbort{MoveAbort: &troupev1.CatalogMoveAbort{
 		Shard: uint32(shard), Move: move,
 	}}}
 }
 
-// NewSettings sets values of CONFIG for the whole cluster, pairs of name and value. It sets all of them or none.
+// NewSettings returns an entry that atomically changes cluster-wide CONFIG settings, given as name-value pairs.
 func NewSettings(pairs ...string) *Entry {
 	e := &troupev1.CatalogSettings{Settings: encodeSettings(pairs)}
 	return &Entry{Change: &troupev1.CatalogEntry_Settings{Settings: e}}
@@ -175,17 +177,17 @@ func encodeSettings(pairs []string) (e []*troupev1.CatalogSetting) {
 	return e
 }
 
-// NewScriptLoad adds a script to the library.
+// NewScriptLoad returns an entry that adds a script to the script cache.
 func NewScriptLoad(body []byte) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ScriptLoad{ScriptLoad: &troupev1.CatalogScriptLoad{Body: body}}}
 }
 
-// NewScriptFlush empties the library.
+// NewScriptFlush returns an entry that empties the script cache.
 func NewScriptFlush() *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ScriptFlush{ScriptFlush: &troupev1.CatalogScriptFlush{}}}
 }
 
-// NewBalance stops moves that only make shards even, or lets them go on.
+// NewBalance returns an entry that pauses or resumes balancing moves. Draining is not affected.
 func NewBalance(paused bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Balance{Balance: &troupev1.CatalogBalance{Paused: paused}}}
 }

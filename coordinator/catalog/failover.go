@@ -8,11 +8,11 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// heirWithin is how old the last heartbeat of a process may be that is to take over from another one: of two that have
-// failed together neither is given what the other had. One heartbeat may be lost, or late.
+// maxCandidateHeartbeatAge is how recent a replica's last heartbeat must be for it to be promoted. When two nodes fail
+// together, this keeps either from being promoted for the other. It tolerates one lost or late heartbeat.
 const maxCandidateHeartbeatAge = 2*HeartbeatInterval + 100
 
-// sign returns what is known of m's process.
+// lastHeartbeat returns m's latest heartbeat. If there is none, its Age is math.MaxInt64.
 func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
 	if v.LastHeartbeat == nil {
 		return HeartbeatInfo{MaxClusterVersion: ClusterVersion}
@@ -23,11 +23,13 @@ func (v *View) lastHeartbeat(m *Member) HeartbeatInfo {
 	return HeartbeatInfo{Age: math.MaxInt64}
 }
 
-// fresh tells whether m's process was heard just now.
+// responsive reports whether m has sent a heartbeat recently enough to be promoted.
 func (v *View) responsive(m *Member) bool { return v.lastHeartbeat(m).Age <= maxCandidateHeartbeatAge }
 
-// fit returns the test of who may take over from m now: a member that was heard just now and stays, unless a better one is silent and not down. That
-// is waited for. A new leader, say, may not have heard it yet, and another heir may have no holder, or lack shards.
+// promotionFilter returns a predicate for the replicas that may be promoted for m right now. A replica must be
+// responsive, must not be shutting down, and must rank as high as the best candidate. If the best candidate is
+// unresponsive but not down, the failover waits for it, because a new leader may simply not have received its heartbeat
+// yet, and another candidate may lack shards or a surviving replica.
 func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	best := s.stableCandidate(m, nil)
 	return func(replica *Member) bool {
@@ -35,7 +37,8 @@ func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	}
 }
 
-// stayingHeir is State.Heir, but passes over members that end if another one has all shards.
+// stableCandidate is like PromotionCandidate, but skips members that may have stopped, provided that another candidate
+// holds all of the shards.
 func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen, complete := s.PromotionCandidate(m, func(replica *Member) bool {
 		return !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica))
@@ -46,7 +49,7 @@ func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member 
 	return chosen
 }
 
-// takeOver returns the entry that lets heir take over from m.
+// failoverEntry returns the entry that fails m over to promoted.
 func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
 	if ago := v.lastHeartbeat(m).Age; ago < math.MaxInt64 {
@@ -55,8 +58,8 @@ func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	return e
 }
 
-// takeOvers gives what members that are down had to those that have copies of it. If a shard's data is at the member only,
-// it is waited for, as it may be back: see NewForget.
+// failoverActions proposes a failover for each down member that has a complete replica. If a shard exists only on the
+// down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
 func failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -64,15 +67,16 @@ func failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
-			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("%d takes over from %d, process %d", promoted.Number, m.Number, m.IncarnationID)})
+			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("promote member %d for member %d, incarnation %d", promoted.Number, m.Number, m.IncarnationID)})
 		}
 	}
 	return actions
 }
 
-// Sick tells whether a member that says it reaches nobody is to be taken down, so that its copy takes over: that is up, and
-// has all that was acknowledged. Else the member would go on alone, and what it then acknowledges would be nowhere else.
-// With only one other member it is not known which of the two does not reach the other.
+// ShouldFailOverIsolated reports whether m, which says that it can reach no other node, should be failed over to a live
+// replica that holds all acknowledged writes. The alternative is for m to continue alone and acknowledge writes that
+// exist nowhere else. The result is false if there is only one other live member, because it is then unclear which of
+// the two is isolated.
 func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {

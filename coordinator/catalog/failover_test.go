@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// copied makes the logs of members have copies: "ab ac bc" are those of a's at b and c, and b's at c.
+// addReplicas adds in-sync replicas. For example, "ab ac bc" makes b and c replicas of a, and c a replica of b.
 func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
@@ -22,32 +22,33 @@ func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string
 	}
 }
 
-// TestTakeOvers: who has a copy takes over from a member that is down, if it was heard just now and nothing is lost.
+// TestFailoverActions verifies that a down member fails over to a replica only if that replica is responsive and holds
+// all of its shards.
 func TestFailoverActions(t *testing.T) {
 	for _, c := range []struct {
 		name, copies, down, silent, want string
 		change                           func(s *State)
 	}{
-		{name: "no copy", down: "a"},
-		{name: "nobody is down", copies: "ab ac"},
-		{name: "a copy", copies: "ab", down: "a", want: "2 takes over from 1, process 1"},
-		{name: "two copies", copies: "ab ac", down: "a", want: "2 takes over from 1, process 1"},
-		{name: "the first does not answer any more", copies: "ab ac bc cb", down: "a", silent: "b", want: "3 takes over from 1, process 1"},
-		{name: "only the silent one has a holder", copies: "ab ac bc", down: "a", silent: "b"},
-		{name: "the next in the ring has dropped the other", copies: "ac ab", down: "a", want: "2 takes over from 1, process 1"},
-		{name: "neither does", copies: "ab ac", down: "a", silent: "bc"},
-		{name: "the first is down, too", copies: "ab ac", down: "ab", want: "3 takes over from 1, process 1"},
-		{name: "the first leaves", copies: "ab ac", down: "a", want: "3 takes over from 1, process 1",
+		{name: "no replica", down: "a"},
+		{name: "no member is down", copies: "ab ac"},
+		{name: "a copy", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "two replicas", copies: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "first replica is unresponsive", copies: "ab ac bc cb", down: "a", silent: "b", want: "promote member 3 for member 1, incarnation 1"},
+		{name: "only the unresponsive replica would have a surviving replica", copies: "ab ac bc", down: "a", silent: "b"},
+		{name: "ring order breaks a tie", copies: "ac ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "both replicas are unresponsive", copies: "ab ac", down: "a", silent: "bc"},
+		{name: "first replica is also down", copies: "ab ac", down: "ab", want: "promote member 3 for member 1, incarnation 1"},
+		{name: "first replica is leaving", copies: "ab ac", down: "a", want: "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "the only one leaves", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
+		{name: "only replica is leaving", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "the only one rests, and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "the only one rests, and has a shard to lend", copies: "ab", down: "a", want: "2 takes over from 1, process 1",
+		{name: "only replica is restarting and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Restarting = true }},
+		{name: "only replica is restarting but still has a shard", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
-		{name: "the first rests, and has no shards", copies: "ab ac bc", down: "a", want: "3 takes over from 1, process 1",
+		{name: "first replica is restarting and has no shards", copies: "ab ac bc", down: "a", want: "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].UnderReplicated = true }},
-		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
+		{name: "replica lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].UnderReplicated = true }},
+		{name: "member without shards may have prepared transactions", copies: "bc", down: "b", want: "promote member 3 for member 2, incarnation 2"},
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, c.copies)
@@ -66,7 +67,7 @@ func TestFailoverActions(t *testing.T) {
 		}
 		actions := failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
 		if got := formatActions(s, actions); got != c.want {
-			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 		for _, a := range actions {
 			if r := apply(a.(Propose).Entry); !r.Changed {
@@ -74,12 +75,13 @@ func TestFailoverActions(t *testing.T) {
 			}
 		}
 		if again := failoverActions(s, View{LastHeartbeat: lastHeartbeat}); len(again) > 0 {
-			t.Errorf("%s: then %v", c.name, again)
+			t.Errorf("%s: unexpected further actions %v", c.name, again)
 		}
 	}
 }
 
-// TestHeirEndsFirst: a takeover was proposed while its heir was lending its last shards. It is refused, as the heir may have ended.
+// TestFailoverToStoppedMemberIsRefused proposes a failover while the candidate is handing off its last shard. The entry
+// must be refused, because the candidate may have stopped by then.
 func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	s.shards[1].Primary = 2
@@ -91,14 +93,14 @@ func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != IneligibleTarget {
-		t.Errorf("the takeover: %+v", r)
+		t.Errorf("delayed failover: %+v", r)
 	}
 	if err := s.removeMissingMembers(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Primary != 2 {
-		t.Errorf("an operator says that it is there, and the shard is at %d: %v", s.shards[0].Primary, err)
+		t.Errorf("recovery with the candidate present left the shard on member %d: %v", s.shards[0].Primary, err)
 	}
 }
 
-// TestForgetWhileHeirEnds: the copy at a member that stays takes over from one that is forgotten.
+// TestRemoveSkipsStoppingReplica verifies that a removed member fails over to a replica that is not shutting down.
 func TestRemoveSkipsStoppingReplica(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab ac bc")
@@ -109,32 +111,33 @@ func TestRemoveSkipsStoppingReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r := apply(s.Prerequisite(remove, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
-		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Primary)
+		t.Errorf("failover: %+v; the shard is on member %d", r, s.shards[0].Primary)
 	}
 }
 
-// TestSick: who reaches nobody is taken down if its copy is up, and a third member shows that it is not the copy's fault.
+// TestShouldFailOverIsolated verifies that an isolated member fails over only if its replica is up and a third member
+// shows that the replica is not the isolated one.
 func TestShouldFailOverIsolated(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	silent := ""
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1]) }}
 	failsOver := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
 	if failsOver() {
-		t.Error("nobody could take over")
+		t.Error("failover without a replica")
 	}
 	addReplicas(t, s, apply, "ab")
 	if !failsOver() {
-		t.Error("it may go on alone")
+		t.Error("the isolated member was allowed to continue alone")
 	}
 	for _, silent = range []string{"b", "c"} {
 		if failsOver() {
-			t.Errorf("%s is silent, and a is taken down", silent)
+			t.Errorf("failover even though %s is unresponsive", silent)
 		}
 	}
 	silent = ""
 	s.shards[0].UnderReplicated = true
 	if failsOver() {
-		t.Error("a shard would be lost")
+		t.Error("failover even though a shard would be lost")
 	}
 }
 
@@ -144,29 +147,31 @@ func TestReplicationFactor(t *testing.T) {
 	for value, want := range map[string]int{"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
 		apply(NewSettings("replication-factor", value))
 		if got := s.ReplicationFactor(); got != want {
-			t.Errorf("%q: %d copies", value, got)
+			t.Errorf("setting %q gives a replication factor of %d", value, got)
 		}
 	}
 }
 
-// TestBareUntilCovered: a holder may have a shard only in its copy of the dead process, which it keeps while the shard is bare. So that
-// ends by the owner's word that all have it, not when the last copy becomes a holder.
+// TestUnderReplicatedUntilMarked verifies that only the primary's NewMarkReplicated clears UnderReplicated, even when
+// every replica is a surviving replica. One of them may hold the shard only in its replica of the failed node, which it
+// keeps only while the flag is set.
 func TestUnderReplicatedUntilMarked(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 	addReplicas(t, s, apply, "ab ac bc")
 	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	addReplicas(t, s, apply, "bd")
 	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
-		t.Fatalf("c and d are to be holders: %+v", a)
+		t.Fatalf("c and d should be surviving replicas: %+v", a)
 	}
 	apply(NewMarkReplicated(s.ByID(id("b")), []topology.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
 	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (incarnationSet{}) {
-		t.Errorf("all have it: %+v", a)
+		t.Errorf("the shard should be fully replicated: %+v", a)
 	}
 }
 
-// TestHandedFirst: shards are handed over to a process that has died, while its next one asks to join. That must look for them on its disk, before
-// they begin empty, or an heir takes over that lacks them.
+// TestUnclaimedShards switches a shard over to an incarnation that has died while its successor is trying to join. The
+// successor must search its disk for the shard before the shard restarts empty or fails over to a replica that lacks
+// it.
 func TestUnclaimedShards(t *testing.T) {
 	for _, found := range []topology.StoredShard{{Epoch: 2}, {}} {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
@@ -177,7 +182,7 @@ func TestUnclaimedShards(t *testing.T) {
 		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
 		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
 		if first, r := s.Prerequisite(join, View{}), apply(join); first != nil || r.Refused != UnclaimedShards {
-			t.Fatalf("first %v, then %+v", first, r)
+			t.Fatalf("prerequisite %v, join result %+v", first, r)
 		}
 		AddStoredShards(join, []topology.StoredShard{found})
 		if r := apply(join); r.Refused == UnclaimedShards || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {

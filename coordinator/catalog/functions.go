@@ -8,17 +8,18 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// keptSwaps is how many swaps of libraries are remembered, so that an entry that is proposed again is accepted again.
+// maxRememberedSwaps is how many swap IDs are remembered, so that a repeated entry succeeds again.
 const maxRememberedSwaps = 64
 
-// Functions is a version of the libraries of functions. Nobody may change it. nil is version 0, which has none.
+// Functions is an immutable version of the function libraries. nil is version 0, which has no libraries.
 type Functions = troupev1.CatalogFunctions
 
-// Functions returns the libraries of functions.
+// Functions returns the current function libraries.
 func (l *sharedConfig) Functions() *Functions { return l.functions }
 
-// NewFunctionSwap replaces the libraries by these, which are in the order of their names. One without code stays as it is.
-// It is refused with StaleEpoch if the present ones are of another version. id is a random number.
+// NewFunctionSwap returns an entry that replaces all function libraries with the given ones, which must be sorted by
+// name. A library without code keeps its current definition. The entry is refused with StaleEpoch unless version is
+// current. id is a random number that identifies the swap.
 func NewFunctionSwap(version, id uint64, libraries []*troupev1.CatalogLibrary) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_FunctionSwap{FunctionSwap: &troupev1.CatalogFunctionSwap{
 		Version: version, Id: id, Libraries: libraries,
@@ -50,7 +51,7 @@ func (s *State) applyFunctionSwap(e *troupev1.CatalogFunctionSwap) Result {
 	return changed()
 }
 
-// LibrariesFit tells whether the libraries are within MaxLibraryBytes.
+// LibrariesFit reports whether the libraries fit within MaxLibraryBytes.
 func LibrariesFit(all []*troupev1.CatalogLibrary) bool {
 	return (&Functions{Libraries: all}).Size() <= MaxLibraryBytes
 }
@@ -63,7 +64,7 @@ func checkFunctions(f *Functions) error {
 	all := f.GetLibraries()
 	for i, l := range all {
 		if len(l.GetCode()) == 0 || i > 0 && compareLibraries(all[i-1], l) >= 0 {
-			return errors.New("a library of functions is empty, or out of order")
+			return errors.New("function library is empty or out of order")
 		}
 	}
 	return nil

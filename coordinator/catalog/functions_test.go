@@ -8,7 +8,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// libraries takes pairs of name and code.
+// libraries builds function libraries from name-code pairs.
 func libraries(pairs ...string) (all []*troupev1.CatalogLibrary) {
 	for pair := range slices.Chunk(pairs, 2) {
 		all = append(all, &troupev1.CatalogLibrary{Name: []byte(pair[0]), Code: []byte(pair[1])})
@@ -24,14 +24,14 @@ func TestFunctionSwaps(t *testing.T) {
 		want  Refusal
 		codes string
 	}{
-		{"the first", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "A"},
+		{"first library", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "A"},
 		{"a rival", NewFunctionSwap(0, 2, libraries("b", "B")), StaleEpoch, "A"},
-		{"one more", NewFunctionSwap(1, 3, libraries("a", "", "b", "B")), Accepted, "AB"},
-		{"the first again", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "AB"},
-		{"an unknown one stays", NewFunctionSwap(2, 4, libraries("c", "")), Malformed, "AB"},
+		{"add a library", NewFunctionSwap(1, 3, libraries("a", "", "b", "B")), Accepted, "AB"},
+		{"duplicate of the first swap", NewFunctionSwap(0, 1, libraries("a", "A")), Accepted, "AB"},
+		{"keep an unknown library", NewFunctionSwap(2, 4, libraries("c", "")), Malformed, "AB"},
 		{"out of order", NewFunctionSwap(2, 5, libraries("b", "", "a", "")), Malformed, "AB"},
-		{"too much", NewFunctionSwap(2, 6, libraries("a", strings.Repeat("x", MaxLibraryBytes))), TooLarge, "AB"},
-		{"one less", NewFunctionSwap(2, 7, libraries("b", "")), Accepted, "B"},
+		{"too large", NewFunctionSwap(2, 6, libraries("a", strings.Repeat("x", MaxLibraryBytes))), TooLarge, "AB"},
+		{"remove a library", NewFunctionSwap(2, 7, libraries("b", "")), Accepted, "B"},
 	} {
 		got, codes := apply(c.e).Refused, ""
 		if err := s.Restore(s.Snapshot()); err != nil {
@@ -41,7 +41,7 @@ func TestFunctionSwaps(t *testing.T) {
 			codes += string(l.GetCode())
 		}
 		if got != c.want || codes != c.codes {
-			t.Errorf("%s: %v with %.20q, want %v with %q", c.what, got, codes, c.want, c.codes)
+			t.Errorf("%s: got %v with %.20q, want %v with %q", c.what, got, codes, c.want, c.codes)
 		}
 	}
 }

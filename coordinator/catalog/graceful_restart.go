@@ -10,17 +10,19 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A member that is told to end, and whose disk and copies remain, rests: it lends its shards to a member that has a copy of
-// them, and gets them back when its next process is there. Meanwhile nobody takes its place.
+// A member that has a disk and replicas shuts down by starting a graceful restart. It switches its shards over to a
+// replica, remains their preferred primary, and gets them back when its next incarnation joins. The cluster does not
+// replace it in the meantime.
 
-// NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
-// it any more.
+// NewGracefulRestart returns an entry that records that m is about to stop and will return soon. With cancel set, the
+// entry ends the restart instead, because m is staying up after all or the cluster has stopped waiting for it.
 func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_GracefulRestart{GracefulRestart: &troupev1.CatalogGracefulRestart{Incarnation: m.incarnationRef().encode(), At: at, Expired: cancel}}}
 }
 
-// NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
-// them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
+// NewSwitchover returns an entry that transfers shards from m, which must have stopped serving them, to a replica that
+// holds all of them. temporary means that m is restarting and becomes their preferred primary. The entry has no effect
+// if a shard's epoch or m's in-sync set has changed, so a NewReplicaDrop invalidates it.
 func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
 		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary, InSyncVersion: m.inSyncVersion,
@@ -32,7 +34,7 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
-	case m.Incarnation != e.GetIncarnation().GetIncarnation(): // 0, if another member has taken over from it
+	case m.Incarnation != e.GetIncarnation().GetIncarnation(): // Both are 0 if the member was failed over.
 		return refuse(StaleIncarnation)
 	case m.Restarting != e.GetExpired():
 		return unchanged()
@@ -44,13 +46,13 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 	return changed()
 }
 
-// ends tells whether m's process may have ended by now: it rests, and has no shard left. While it has one it hears of a takeover
-// in time, and lends those shards too.
+// mayHaveStopped reports whether m's process may already have exited, because it is restarting and has no shards left.
+// While it still has a shard, it learns of a promotion in time to hand off those shards as well.
 func (s *State) mayHaveStopped(m *Member) bool {
 	return m.Restarting && s.ShardCount(m.Number) == 0
 }
 
-// keepLent makes shards stay where they are that a member has lent.
+// clearPreferredPrimary makes the shards that were to return to member stay where they are.
 func (s *State) clearPreferredPrimary(member topology.MemberNumber) {
 	for i := range s.shards {
 		if s.shards[i].PreferredPrimary == member {
@@ -75,7 +77,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		}
 		switch p := &s.shards[k.GetShard()]; {
 		case p.Primary == to.Number && p.FromSwitchover() && p.PromotedFrom == primary.IncarnationID && p.Epoch == k.GetEpoch()+1:
-			done++ // the entry comes twice
+			done++ // duplicate entry
 		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
 		}
@@ -102,7 +104,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	return changed()
 }
 
-// returnPatience is for how many seconds a member that rests is waited for.
+// replaceAfterSeconds returns how long the cluster waits for a restarting member to return.
 func (s *State) replaceAfterSeconds() int64 {
 	text, _ := s.Setting("replace-after")
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
@@ -111,8 +113,9 @@ func (s *State) replaceAfterSeconds() int64 {
 	return topology.DefaultReplaceAfter
 }
 
-// holdsUp tells whether the rest of m keeps another member from handing its shards over, which a third one could take. Lent shards
-// are handed on only as one's own, and a member that is to rest needs a partner that is there.
+// blocksHandoff reports whether waiting for the restarting member m keeps another member from handing off shards that a
+// third could accept. A member cannot pass on shards whose preferred primary is m, and a member that wants to restart
+// needs a replica that is not itself restarting.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
 	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }
@@ -127,7 +130,8 @@ func (s *State) blocksHandoff(m *Member) bool {
 	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o topology.Member) bool { return o.AcceptsShards() })
 }
 
-// rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.
+// restartActions stops waiting for restarting members that do not return in time, and transfers leadership away from a
+// leader that is restarting.
 func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -135,7 +139,7 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
-			actions = append(actions, Propose{NewGracefulRestart(m, true, v.At), fmt.Sprint("nobody waits for ", m.Number, " any more")})
+			actions = append(actions, Propose{NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart")})
 		}
 		if to := c.nextLeader(s, v, c.desiredVoters(s, v)); m.RaftID == v.Raft.Self && to != 0 {
 			actions = append(actions, Transfer{to})
@@ -144,8 +148,9 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
-// by a Kept without epoch and move that it has looked there in vain.
+// hasUnclaimedShards reports whether a joining member omits a shard that its previous incarnation received by
+// switchover, even though its disk holds a replica of the source. A member that has searched without finding the shard
+// reports a StoredShard with a zero Epoch and MoveID.
 func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for _, k := range e.GetStoredShards() {

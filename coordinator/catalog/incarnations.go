@@ -8,27 +8,28 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// processes are the numbers of members' processes.
+// incarnationHistory tracks incarnation IDs, ended incarnations, failovers and the recovery point.
 type incarnationHistory struct {
-	lastIncarnationID topology.IncarnationID // the last number that was given to one
-	// former have ended, but a member has their data, and what they have promised to sagas: theirs has come back with it,
-	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
+	lastIncarnationID topology.IncarnationID // the most recently assigned ID
+	// previous lists the ended incarnations whose data and prepare records a member still holds, after either a restart
+	// or a failover, oldest first. Topologies share the slice, so it is replaced rather than modified.
 	previous []topology.PreviousIncarnation
-	// takeovers are the last ones. Directories share the list, too.
+	// failovers lists the most recent failovers. It is shared in the same way.
 	failovers     []topology.Failover
-	recoveryPoint RecoveryPoint // the last one in their logs
+	recoveryPoint RecoveryPoint // the latest recovery point
 }
 
-// tookOver notes a takeover.
+// recordFailover adds a failover to the history.
 func (p *incarnationHistory) recordFailover(t topology.Failover) {
 	all := append(slices.Clone(p.failovers), t)
 	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
 }
 
-// ended notes that a member's process has ended and another one follows, which has its data or not.
+// recordRestart records that m's incarnation has been followed by a new one. dataKept is true if the new one has the
+// old one's data.
 func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	switch {
-	case m.Incarnation == 0: // another member has taken over from it
+	case m.Incarnation == 0: // It has already been failed over.
 		return
 	case !dataKept:
 		p.dropPrevious(m.Number)
@@ -38,7 +39,8 @@ func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// inherit makes a member answer for the process of m, and for those that m answered for.
+// transferPrevious makes successor responsible for m's incarnation, and for every previous incarnation that m was
+// responsible for.
 func (p *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
 	previous := append(slices.Clone(p.previous), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
@@ -49,9 +51,10 @@ func (p *incarnationHistory) transferPrevious(m *Member, successor topology.Memb
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// dropFormer forgets the former processes of a member: what they have promised is lost.
+// dropPrevious forgets the previous incarnations that member n was responsible for, because their prepare records are
+// lost.
 func (p *incarnationHistory) dropPrevious(n topology.MemberNumber) {
-	var left []topology.PreviousIncarnation // nil, as after a restart, if none is
+	var left []topology.PreviousIncarnation // stays nil if empty, to match a state restored from a snapshot
 	for _, f := range p.previous {
 		if f.Member != n {
 			left = append(left, f)
@@ -81,7 +84,7 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 }
 
-// restore reads what encode has written; false: it makes no sense.
+// restore decodes the output of encode, and reports whether it is valid.
 func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
 	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok || e.GetLastIncarnationId() > topology.MaxIncarnationID || len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {

@@ -1,48 +1,47 @@
 package catalog
 
-// The times of leases, in milliseconds of monotonic clocks.
+// Lease timings, in milliseconds of monotonic time.
 const (
-	// HeartbeatEvery is how often a node sends a heartbeat. Several may be lost within LeaseTime.
+	// HeartbeatInterval is the time between a node's heartbeats. Several can be lost within LeaseDuration.
 	HeartbeatInterval = 300
-	// LeaseTime is how long a node may serve after it has sent a heartbeat that was acknowledged.
+	// LeaseDuration is how long a node may serve after sending a heartbeat that was acknowledged.
 	LeaseDuration = 2000
-	// DownAfter is how long after the last acknowledgement the leader calls a node down. It is longer than
-	// LeaseTime as clocks run at different rates. The leader's may be faster than the node's by
-	// DownAfter/LeaseTime, a quarter. Real clocks differ by less than a thousandth; the rest is for virtual
-	// machines whose clocks are being corrected.
+	// DownAfter is how long after the last acknowledgement the leader marks a node down. It exceeds LeaseDuration by
+	// 25%, which is how much faster the leader's clock may run than the node's. Real clocks differ by less than 0.1%;
+	// the remaining margin is for virtual machines whose clocks are being corrected.
 	DownAfter = 2500
-	// RestartTime is the least time between the end of a process and the membership of the next one of its
-	// member. Sagas that take less need not check that their locks are still there.
+	// MinRestartTime is the minimum time between the end of one incarnation of a member and the admission of the next.
+	// A saga that takes less time does not need to check that it still holds its locks.
 	MinRestartTime = 100
-	// sentHeartbeats is how many heartbeats may be under way. It is more than are sent in LeaseTime, after which an
-	// acknowledgement is useless.
+	// maxPendingHeartbeats is how many sent heartbeats are tracked. It exceeds the number sent in LeaseDuration, after
+	// which an acknowledgement is useless.
 	maxPendingHeartbeats = 16
 )
 
-// Lease is a node's timed right to serve its shards. Its zero value is no right.
+// Lease is a node's time-limited right to serve its shards. The zero value grants no right.
 //
-// An acknowledgement counts once the node has applied the catalog's epoch at which it was given. Otherwise a
-// node that was down, and has lost its shards meanwhile, might serve them by its old directory.
+// An acknowledgement takes effect only after the node has applied the catalog epoch at which it was granted. Otherwise
+// a node that lost its shards while it was down could serve them based on an outdated topology.
 type Lease struct {
 	sent      [maxPendingHeartbeats]heartbeat
-	applied   uint64 // the catalog's epoch that the node follows
+	applied   uint64 // the latest catalog epoch that the node has applied
 	granted   bool
-	grantedAt int64 // when the newest heartbeat was sent whose acknowledgement counts
+	grantedAt int64 // send time of the latest heartbeat whose acknowledgement has taken effect
 }
 
 type heartbeat struct {
-	seq   uint64 // 0: none
+	seq   uint64 // 0 if the element is unused
 	at    int64
 	acked bool
-	epoch uint64 // at which it was acknowledged
+	epoch uint64 // catalog epoch of the acknowledgement
 }
 
-// Sent must be called before a heartbeat is sent. Its number is not 0, and is used once.
+// Sent records a heartbeat, and must be called before the heartbeat is sent. seq must be unique and nonzero.
 func (l *Lease) Sent(seq uint64, now int64) {
 	l.sent[seq%maxPendingHeartbeats] = heartbeat{seq: seq, at: now}
 }
 
-// Acked is to be called when the leader has acknowledged a heartbeat, at an epoch of the catalog.
+// Acked records that the leader acknowledged heartbeat seq at the given catalog epoch.
 func (l *Lease) Acked(seq, epoch uint64) {
 	h := &l.sent[seq%maxPendingHeartbeats]
 	if seq == 0 || h.seq != seq {
@@ -52,7 +51,7 @@ func (l *Lease) Acked(seq, epoch uint64) {
 	l.grant(h)
 }
 
-// Applied is to be called when the node has applied the catalog up to an epoch.
+// Applied records that the node has applied the catalog up to epoch.
 func (l *Lease) Applied(epoch uint64) {
 	l.applied = max(l.applied, epoch)
 	for i := range l.sent {
@@ -66,11 +65,11 @@ func (l *Lease) grant(h *heartbeat) {
 	}
 }
 
-// Valid tells whether the node may serve. An answer is covered only if it is sent before Until.
+// Valid reports whether the node may serve. The lease covers a reply only if the reply is sent before Until.
 func (l *Lease) Valid(now int64) bool { return l.granted && now-l.grantedAt < LeaseDuration }
 
-// Until returns when the lease ends if it is not renewed; false: there is none.
+// Until returns the time at which the lease expires unless it is renewed. ok is false if no lease was granted.
 func (l *Lease) Until() (at int64, ok bool) { return l.grantedAt + LeaseDuration, l.granted }
 
-// Drop gives up the lease, and ignores heartbeats under way.
+// Drop gives up the lease, and ignores acknowledgements of heartbeats that were already sent.
 func (l *Lease) Drop() { *l = Lease{applied: l.applied} }

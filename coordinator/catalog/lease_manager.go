@@ -3,48 +3,52 @@ package catalog
 import "github.com/troupedb/troupe/actors/topology"
 
 const (
-	// proposeAgain is after how many milliseconds without an effect a proposal is repeated, as it may be lost.
+	// reproposeInterval is how long to wait for a proposal to take effect before assuming that it was lost and
+	// repeating it, in milliseconds.
 	reproposeInterval = 1000
-	// heardWithin is how old a node's last heartbeat may be for the node to be called up. Three may be lost.
+	// maxHeartbeatAge is how recent a down node's last heartbeat must be for it to be marked up. It tolerates three
+	// lost heartbeats.
 	maxHeartbeatAge = 4 * HeartbeatInterval
 )
 
-// Answer is the answer to a heartbeat.
+// HeartbeatResponse is the leader's response to a heartbeat.
 type HeartbeatResponse uint8
 
-// The answers to a heartbeat.
+// Heartbeat responses.
 const (
-	// Wait: no answer. The node will send the next heartbeat in time.
+	// NoResponse means that the leader sends nothing. The node tries again with its next heartbeat.
 	NoResponse HeartbeatResponse = iota
-	// Ack: the heartbeat renews the lease.
+	// Ack renews the node's lease.
 	Ack
-	// Stranger: the catalog does not know this member, or this incarnation of it. The node has to join.
+	// UnknownIncarnation means that the catalog does not know this member or this incarnation of it, so the node must
+	// join.
 	UnknownIncarnation
 )
 
-// Arbiter is the leader's end of the leases. Its zero value is for a node that does not lead.
+// LeaseManager is the leader's side of the lease protocol. Its zero value is the state of a node that is not the
+// leader.
 //
-// Once it has proposed that a member is down, it acknowledges no heartbeat of that until the proposal is
-// decided, as it may be carried out at any time. A former leader may have proposed the same. So the arbiter
-// acknowledges none at all before the state has this leader's term, after which proposals of earlier terms are
-// refused.
+// Once it has proposed marking a member down, it stops acknowledging that member's heartbeats until the proposal is
+// decided, because the entry could be applied at any time. A previous leader may have made such a proposal too. The
+// LeaseManager therefore acknowledges no heartbeats until the state has recorded this leader's term, after which
+// proposals from earlier terms are refused.
 type LeaseManager struct {
-	term           uint64 // 0: not the leader
-	leadProposedAt int64  // when the term was proposed, 0: never
+	term           uint64 // 0 if this node is not the leader
+	leadProposedAt int64  // when the Lead entry was last proposed, or 0
 	leases         map[string]*leaseState
 }
 
-// book is what the leader knows of an incarnation of a member.
+// leaseState is the leader's record of one incarnation's lease.
 type leaseState struct {
 	incarnation  uint64
 	ackedAt      int64 // time of the last acknowledgement
 	heartbeatAt  int64 // time of the last heartbeat
-	downProposed bool  // Down is proposed, and not carried out yet
-	down         bool  // in the state, when that was last seen
-	proposedAt   int64 // time of the last proposal of Down or Up, 0: none since the state changed
+	downProposed bool  // a Down entry has been proposed but not yet applied
+	down         bool  // the member was down when the state was last checked
+	proposedAt   int64 // time of the last Down or Up proposal, or 0 if there was none since the state changed
 }
 
-// BecomeLeader starts a term. For each member, a former leader's last acknowledgement counts as one of now.
+// BecomeLeader starts a term. It assumes that the previous leader has just renewed every member's lease.
 func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
 	*a = LeaseManager{term: term, leases: map[string]*leaseState{}}
 	for i := range s.members {
@@ -55,7 +59,7 @@ func (a *LeaseManager) BecomeLeader(s *State, term uint64, now int64) {
 // StepDown ends the term.
 func (a *LeaseManager) StepDown() { *a = LeaseManager{} }
 
-// book returns the book of m, updated from the state.
+// leaseOf returns m's leaseState, updated to match m's state in the catalog.
 func (a *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
 	b := a.leases[m.ID]
 	if b == nil || b.incarnation != m.Incarnation {
@@ -71,8 +75,8 @@ func (a *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
 	return b
 }
 
-// Heartbeat takes a heartbeat and returns the answer. Before the call, but after the heartbeat came, the leader
-// must have confirmed that it still leads, and applied all that was committed (ReadIndex).
+// Heartbeat processes a heartbeat and returns the response. Between receiving the heartbeat and this call, the leader
+// must confirm its leadership and apply all committed entries (ReadIndex).
 func (a *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now int64) HeartbeatResponse {
 	if a.term == 0 || a.term != s.term {
 		return NoResponse
@@ -90,8 +94,8 @@ func (a *LeaseManager) Heartbeat(s *State, id string, incarnation uint64, now in
 	return Ack
 }
 
-// Tick returns the entries that are to be proposed now. It is to be called at least every HeartbeatEvery. at is
-// the time in Unix milliseconds, for the entries.
+// Tick returns the entries to propose now. It must be called at least every HeartbeatInterval. now is monotonic time,
+// and at is the timestamp for the entries in Unix milliseconds.
 func (a *LeaseManager) Tick(s *State, loads *Loads, now, at int64) (propose []*Entry) {
 	switch {
 	case a.term == 0 || a.term < s.term || s.clusterID == "":

@@ -13,7 +13,7 @@ func TestLease(t *testing.T) {
 	valid := func(now int64, want bool) {
 		t.Helper()
 		if l.Valid(now) != want {
-			t.Errorf("at %d valid is %v", now, !want)
+			t.Errorf("Valid(%d) = %v", now, !want)
 		}
 	}
 	valid(0, false)
@@ -28,14 +28,14 @@ func TestLease(t *testing.T) {
 	if until, ok := l.Until(); !ok || until != 100+LeaseDuration {
 		t.Error(until, ok)
 	}
-	// What counts is when it was sent, and an older one takes nothing back.
+	// The lease runs from the send time, and an older acknowledgement does not shorten it.
 	l.Sent(2, 400)
 	l.Sent(3, 700)
 	l.Acked(3, 0)
 	l.Acked(2, 0)
 	valid(700+LeaseDuration-1, true)
 	valid(700+LeaseDuration, false)
-	// One that was sent too many heartbeats ago is not known any more.
+	// A heartbeat is forgotten after maxPendingHeartbeats newer ones.
 	l.Sent(4, 5000)
 	for seq := uint64(5); seq < 5+maxPendingHeartbeats; seq++ {
 		l.Sent(seq, 5000+int64(seq))
@@ -46,11 +46,12 @@ func TestLease(t *testing.T) {
 	l.Acked(6, 0)
 	valid(5007, false)
 	if maxPendingHeartbeats*HeartbeatInterval <= LeaseDuration {
-		t.Error("heartbeats are forgotten before they have lost their use")
+		t.Error("heartbeats are forgotten while they could still renew the lease")
 	}
 }
 
-// TestLeaseWaitsForTheNews: what a node does not know yet may be that others have its shards.
+// TestLeaseWaitsForEpoch verifies that a lease takes effect only once its epoch is applied, because the missing entries
+// may reassign the node's shards.
 func TestLeaseWaitsForEpoch(t *testing.T) {
 	var l Lease
 	l.Applied(5)
@@ -59,7 +60,7 @@ func TestLeaseWaitsForEpoch(t *testing.T) {
 	l.Acked(1, 7)
 	l.Acked(2, 8)
 	if l.Valid(400) {
-		t.Error("valid at the epoch 5 by an acknowledgement of 7")
+		t.Error("an acknowledgement at epoch 7 is valid at epoch 5")
 	}
 	l.Applied(7)
 	if until, ok := l.Until(); !ok || until != 100+LeaseDuration {
@@ -83,11 +84,11 @@ func TestLeaseManager(t *testing.T) {
 			got += fmt.Sprintf("%v ", e.GetChange())
 		}
 		if wants := map[string]int{"": 0, "lead": 1, "down": 1, "up": 1}; len(entries) != wants[want] {
-			t.Fatalf("at %d: %q, want %q", now, got, want)
+			t.Fatalf("at %d: got %q, want %q", now, got, want)
 		}
 		for _, e := range entries {
 			if is := map[string]bool{"lead": e.GetLead() != nil, "down": e.GetDown() != nil, "up": e.GetUp() != nil}; !is[want] {
-				t.Fatalf("at %d: %q, want %q", now, got, want)
+				t.Fatalf("at %d: got %q, want %q", now, got, want)
 			}
 		}
 		return entries
@@ -95,14 +96,14 @@ func TestLeaseManager(t *testing.T) {
 	heartbeat := func(l string, incarnation uint64, now int64, want HeartbeatResponse) {
 		t.Helper()
 		if got := a.Heartbeat(s, id(l), incarnation, now); got != want {
-			t.Fatalf("at %d %s is answered %d, want %d", now, l, got, want)
+			t.Fatalf("at %d: response to %s is %d, want %d", now, l, got, want)
 		}
 	}
 	tick(1, "")
 	heartbeat("a", 1, 1, NoResponse)
 	a.BecomeLeader(s, 4, 10)
 	lead := tick(10, "lead")
-	heartbeat("a", 1, 11, NoResponse) // a Down of the last leader may still come
+	heartbeat("a", 1, 11, NoResponse) // A Down entry from the previous leader may still be applied.
 	tick(12, "")
 	tick(10+reproposeInterval, "lead")
 	apply(lead[0])
@@ -119,7 +120,7 @@ func TestLeaseManager(t *testing.T) {
 	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter || len(d.GetKeys()) != 1 || d.GetKeys()[0].GetKeys() != 7 {
 		t.Errorf("%v", down)
 	}
-	// Heard again, but the entry is on its way: nothing renews the lease.
+	// While the Down entry is in flight, heartbeats do not renew the lease.
 	heartbeat("a", 1, 3601, NoResponse)
 	heartbeat("b", 1, 3601, Ack)
 	tick(3602, "")
@@ -132,7 +133,7 @@ func TestLeaseManager(t *testing.T) {
 	tick(4702, "")
 	apply(up[0])
 	heartbeat("a", 1, 4703, Ack)
-	// Another incarnation begins anew, whatever is under way of the old one.
+	// A new incarnation starts afresh, whatever is in flight for the old one.
 	heartbeat("b", 1, 7300, Ack)
 	down = tick(4703+DownAfter+100, "down")
 	apply(rejoinEntry("a", 2, 'a', nil, 0))
@@ -141,7 +142,7 @@ func TestLeaseManager(t *testing.T) {
 	}
 	heartbeat("a", 2, 7304, Ack)
 	tick(7305, "")
-	// A newer leader.
+	// Another node becomes the leader.
 	apply(NewLead(5))
 	heartbeat("a", 2, 7306, NoResponse)
 	tick(99999, "")
@@ -149,7 +150,7 @@ func TestLeaseManager(t *testing.T) {
 	heartbeat("a", 2, 7307, NoResponse)
 }
 
-// TestHeartbeatsLongAgoDoNotRaise: who is down and silent stays down.
+// TestOldHeartbeatsDoNotMarkUp verifies that a down member stays down without a recent heartbeat.
 func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
 	var a LeaseManager
@@ -169,27 +170,26 @@ func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
 	}
 }
 
-// leaseWorld is nodes with leases and leaders that come and go, in real milliseconds.
-// Messages are late or lost, clocks run at different rates, and an entry of a former
-// leader may be carried out long after another one leads.
+// leaseWorld simulates leases and changing leaders, in milliseconds of true time. Messages are delayed or lost, clocks
+// run at different rates, and a former leader's entry may be applied long after a new leader is elected.
 type leaseWorld struct {
 	t      *testing.T
 	rng    *rand.Rand
 	now    int64
 	s      *State
-	nodes  []*leaseNode // the newest process of each of three members, then older ones
-	leader int          // index of a node, -1: none
+	nodes  []*leaseNode // the latest incarnation of each of the three members, then older ones
+	leader int          // index into nodes, or -1
 	term   uint64
 	due    map[int64][]func()
 	calm   bool
-	joins  [3]*Entry // of the newest processes, until they are members
+	joins  [3]*Entry // the join entries of the latest incarnations
 }
 
 type leaseNode struct {
 	member      string
-	incarnation uint64 // its incarnation
+	incarnation uint64
 	ended       bool
-	applied     uint64 // the epoch that it follows
+	applied     uint64 // the latest epoch that the node has applied
 	rate        float64
 	offset      int64
 	lease       Lease
@@ -215,8 +215,7 @@ func (w *leaseWorld) propose(e *Entry) {
 	w.after(func() { w.s.Apply(w.s.Applied()+1, e.Encode()) })
 }
 
-// beat sends a heartbeat to the leader, who makes sure that it still leads before it
-// answers.
+// sendHeartbeat sends a heartbeat to the leader, which confirms its leadership before responding.
 func (w *leaseWorld) sendHeartbeat(i int) {
 	n, leader, term := w.nodes[i], w.leader, w.term
 	n.seq++
@@ -226,8 +225,8 @@ func (w *leaseWorld) sendHeartbeat(i int) {
 		return
 	}
 	leads := func() bool { return w.leader == leader && w.term == term }
-	w.after(func() { // comes
-		w.after(func() { // is still the leader
+	w.after(func() { // The heartbeat arrives.
+		w.after(func() { // The leadership check completes.
 			if l := w.nodes[leader]; leads() && l.leases.Heartbeat(w.s, n.member, n.incarnation, l.clock(w.now)) == Ack {
 				epoch := w.s.Epoch()
 				w.after(func() { n.lease.Acked(seq, epoch) })
@@ -259,18 +258,18 @@ func (w *leaseWorld) step() {
 		}
 		switch m := w.s.ByID(n.member); {
 		case m.Incarnation != n.incarnation:
-			w.t.Fatalf("at %d process %d of %s serves, and process %d has its place", w.now, n.incarnation, n.member[:1], m.Incarnation)
+			w.t.Fatalf("at %d: incarnation %d of %s is serving after being replaced by incarnation %d", w.now, n.incarnation, n.member[:1], m.Incarnation)
 		case m.State == topology.Down:
-			w.t.Fatalf("at %d %s is down and serves", w.now, n.member[:1])
+			w.t.Fatalf("at %d: %s is serving while marked down", w.now, n.member[:1])
 		case n.applied < m.livenessEpoch:
-			w.t.Fatalf("at %d %s serves and does not know that it was down", w.now, n.member[:1])
+			w.t.Fatalf("at %d: %s is serving without knowing that it was marked down", w.now, n.member[:1])
 		}
 	}
 	w.now++
 }
 
-// restart starts a process in the place of a node's: that has ended, which the new one
-// may know, or it lives on where nobody sees it.
+// restart starts a new incarnation of node i. The old one has either ended, which the new one may or may not know, or
+// keeps running unnoticed.
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	now := *old
@@ -311,7 +310,7 @@ func (w *leaseWorld) tick() {
 			w.sendHeartbeat(i)
 		}
 		epoch := w.s.Epoch()
-		w.after(func() { // it follows, late
+		w.after(func() { // The node applies the epoch after a delay.
 			n.applied = max(n.applied, epoch)
 			n.lease.Applied(epoch)
 		})
@@ -319,7 +318,8 @@ func (w *leaseWorld) tick() {
 	if l := w.nodes[w.leader]; w.rng.IntN(5) == 0 {
 		for _, e := range l.leases.Tick(w.s, nil, l.clock(w.now), 0) {
 			w.propose(e)
-			if e.GetDown() != nil && !w.calm && w.rng.IntN(3) == 0 { // the next leader may hear of who is down by this one
+			// The next leader may receive heartbeats from the node that this one is marking down.
+			if e.GetDown() != nil && !w.calm && w.rng.IntN(3) == 0 {
 				w.elect(w.rng.IntN(3))
 				w.nodes[w.rng.IntN(len(w.nodes))].silent = false
 			}
@@ -327,7 +327,8 @@ func (w *leaseWorld) tick() {
 	}
 }
 
-// TestNobodyIsDownAndServes in any order of events, and all are up in the end.
+// TestDownNodeNeverServes verifies that no node serves while it is marked down, in any order of events, and that all
+// nodes are up once the faults stop.
 func TestDownNodeNeverServes(t *testing.T) {
 	downs := 0
 	for seed := range uint64(150) {
@@ -335,7 +336,7 @@ func TestDownNodeNeverServes(t *testing.T) {
 		s, _ := bootstrapped(t, 3, "a", "b", "c")
 		w := &leaseWorld{t: t, rng: rng, s: s, leader: -1, due: map[int64][]func(){}}
 		for _, l := range []string{"a", "b", "c"} {
-			rate := 0.9 + 0.2*rng.Float64() // 1.1/0.9 < DownAfter/LeaseTime
+			rate := 0.9 + 0.2*rng.Float64() // 1.1/0.9 < DownAfter/LeaseDuration
 			w.nodes = append(w.nodes, &leaseNode{member: id(l), incarnation: 1, rate: rate, offset: rng.Int64N(1e6)})
 		}
 		w.elect(0)
@@ -356,11 +357,11 @@ func TestDownNodeNeverServes(t *testing.T) {
 		}
 		for _, n := range w.nodes[:3] {
 			if s.ByID(n.member).State != topology.Up || !n.lease.Valid(n.clock(w.now)) {
-				t.Errorf("seed %d: %s is %v, its lease is valid: %v", seed, n.member[:1], s.ByID(n.member).State, n.lease.Valid(n.clock(w.now)))
+				t.Errorf("seed %d: %s is %v, lease valid = %v", seed, n.member[:1], s.ByID(n.member).State, n.lease.Valid(n.clock(w.now)))
 			}
 		}
 	}
 	if downs == 0 {
-		t.Error("nobody ever was down")
+		t.Error("no node was ever marked down")
 	}
 }

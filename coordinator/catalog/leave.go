@@ -7,7 +7,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// leaving marks a member as leaving, if another one can take its shards.
+// applyLeaving marks a member as leaving, provided that another member can accept its shards.
 func (s *State) applyLeaving(e *troupev1.CatalogLeaving) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
@@ -50,13 +50,13 @@ func (s *State) applyLeft(e *troupev1.CatalogLeft) Result {
 	return changed()
 }
 
-// remove ends the membership of a member that owns nothing, and the moves to it.
+// remove deletes a member that has no shards, and cancels all moves to it.
 func (s *State) remove(m *Member) {
 	n := m.Number
 	for i := range s.shards {
 		p := &s.shards[i]
 		if p.Primary == n {
-			panic("catalog: the member that is removed owns shards")
+			panic("catalog: removing a member that still has shards")
 		}
 		if p.MoveTarget == n {
 			p.MoveTarget, p.MoveID = 0, 0
@@ -68,8 +68,9 @@ func (s *State) remove(m *Member) {
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }
 
-// forget gives the shards of a member that is down to others, which open them empty. The entry names the new
-// owners: versions of the program may choose them differently, but an entry must have the same effect in all.
+// applyRemove removes a member that is down and reassigns its shards, which restart empty. The entry names the new
+// primaries, because different versions of Troupe might choose differently and an entry must have the same effect on
+// every node.
 func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
@@ -96,7 +97,8 @@ func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number {
 			s.shards[i].Primary = primaries[i]
-			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas() // the copies do not know yet that it is empty
+			// The new primary's replicas do not know the shard yet.
+			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas()
 		}
 	}
 	s.remove(m)

@@ -2,45 +2,45 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Limits of the catalog. All of it is in the memory of every node, and in one snapshot, which is a message of 3.6
-// MiB at most. Of these, the largest number of members with the longest names takes 1 MiB.
+// Catalog limits. Every node keeps the whole catalog in memory, and a snapshot must fit in one message of about 3.6
+// MiB. The largest possible member list takes 1 MiB of that.
 const (
-	// MaxShards keeps directories small, and shards large enough to be worth a move.
+	// MaxShards keeps topologies small, and shards large enough to be worth moving.
 	MaxShards = 1024
-	// MaxMembers is how many members ten bits can number.
+	// MaxMembers is the largest member number that fits in ten bits.
 	MaxMembers = topology.MaxMembers
-	// MaxText bounds names of members, zones and the cluster.
+	// MaxText limits the length of member, zone and cluster names.
 	MaxText = 64
-	// MaxCommands bounds the set of commands that a member knows, in bytes: a bit for each
-	// number up to command.MaxNumber.
+	// MaxCommands limits the size of a member's command bitmap, in bytes. The bitmap has one bit for each number up to
+	// command.MaxNumber.
 	MaxCommands = 256
-	// MaxHost is the longest name in DNS.
+	// MaxHost is the maximum length of a DNS name.
 	MaxHost = 255
-	// MaxSettings is several times the number of settings that CONFIG has.
+	// MaxSettings is several times the number of settings that CONFIG supports.
 	MaxSettings = 512
-	// MaxSettingName and MaxSettingValue bound one setting, MaxSettingBytes all.
+	// MaxSettingName and MaxSettingValue limit a single setting, and MaxSettingBytes limits their total size.
 	MaxSettingName  = 128
 	MaxSettingValue = 64 << 10
 	MaxSettingBytes = 128 << 10
-	// MaxUsersBytes bounds UsersSetting, beside MaxSettingBytes. That is about three thousand users.
+	// MaxUsersBytes limits UsersSetting, which does not count toward MaxSettingBytes. It allows about three thousand
+	// users.
 	MaxUsersBytes = 384 << 10
-	// MaxScripts and MaxScriptBytes bound the library of scripts, MaxScript one of
-	// them.
+	// MaxScripts and MaxScriptBytes limit the script cache, and MaxScript limits the size of a single script.
 	MaxScripts     = 8192
 	MaxScript      = 512 << 10
 	MaxScriptBytes = 1 << 20
-	// MaxLibraryBytes bounds all libraries of functions together. They fit in one entry.
+	// MaxLibraryBytes limits the total size of the function libraries, so that they fit in one entry.
 	MaxLibraryBytes = 1000 << 10
-	// MaxEntry is the replica's bound of an entry. The largest script fits, and so do all settings at once.
+	// MaxEntry matches the consensus layer's limit on an entry. It fits the largest script, or all settings at once.
 	MaxEntry = 1 << 20
-	// MaxSnapshot is the replica's bound of a snapshot.
+	// MaxSnapshot matches the consensus layer's limit on a snapshot.
 	MaxSnapshot = 3712 << 10
-	// MaxFormer is how many processes are remembered that have ended, and whose data their members have kept:
-	// enough for months, few beside the numbers for processes, which are used again.
+	// MaxPreviousIncarnations limits how many ended incarnations with surviving data are remembered. It is enough for
+	// months of restarts, yet only a small part of the ID space, which is reused.
 	MaxPreviousIncarnations = topology.MaxIncarnationID / 16
-	// keptTakeovers is how many takeovers people are told of.
+	// maxFailoverHistory is how many recent failovers are kept for reporting.
 	maxFailoverHistory = 8
-	// pastIncarnations is how many former incarnations of a member are remembered, so that a late copy of an
-	// entry does not count as one of a new process.
+	// maxPastIncarnations is how many earlier incarnations of a member are remembered, so that a delayed duplicate of a
+	// join is not mistaken for a new incarnation.
 	maxPastIncarnations = 8
 )

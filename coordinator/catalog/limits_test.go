@@ -11,11 +11,10 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
-// TestTheFullestCatalogFits: what a replica can be given and can send is enough for
-// all that the catalog may come to hold.
+// TestLargestCatalogFits verifies that the largest possible entry and snapshot are within the consensus layer's limits.
 func TestLargestCatalogFits(t *testing.T) {
 	if MaxEntry > consensus.MaxProposal || MaxSnapshot > consensus.MaxSnapshot {
-		t.Fatalf("entries of %d, snapshots of %d, where a replica takes %d and %d",
+		t.Fatalf("entry and snapshot limits are %d and %d, but consensus allows only %d and %d",
 			MaxEntry, MaxSnapshot, consensus.MaxProposal, consensus.MaxSnapshot)
 	}
 	long := func(n int) string { return strings.Repeat("x", n) }
@@ -58,9 +57,9 @@ func TestLargestCatalogFits(t *testing.T) {
 	}
 	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
 	full := len(s.Snapshot())
-	t.Logf("the fullest catalog has %d bytes, %d without settings and scripts", full, base)
+	t.Logf("the largest catalog takes %d bytes, or %d without settings and scripts", full, base)
 	if full > MaxSnapshot {
-		t.Errorf("a snapshot of %d bytes", full)
+		t.Errorf("snapshot of %d bytes exceeds MaxSnapshot", full)
 	}
 }
 
@@ -71,18 +70,18 @@ func TestSettingsAreBoundedTogether(t *testing.T) {
 		want Refusal
 		e    *Entry
 	}{
-		{Accepted, NewSettings("a", half, "b", half)}, // and two letters: two are left
+		{Accepted, NewSettings("a", half, "b", half)}, // With the two names, this leaves two bytes.
 		{TooManySettings, NewSettings("c", "xxx")},
 		{Accepted, NewSettings("c", "x")},
 		{TooManySettings, NewSettings("a", half+"x", "b", half)},
-		{Accepted, NewSettings("a", "", "d", half[9:])}, // what is replaced does not count
+		{Accepted, NewSettings("a", "", "d", half[9:])}, // Replaced values do not count.
 	} {
 		if got := apply(c.e).Refused; got != c.want {
-			t.Errorf("%v, want %v", got, c.want)
+			t.Errorf("got %v, want %v", got, c.want)
 		}
 	}
 	if v, _ := s.Setting("d"); v != half[9:] {
-		t.Error("the last one was not taken")
+		t.Error("the last setting was not applied")
 	}
 }
 
@@ -104,7 +103,7 @@ func TestSettingsSwap(t *testing.T) {
 		{Accepted, NewSettings("other", "has room")},
 	} {
 		if got := apply(c.e).Refused; got != c.want {
-			t.Errorf("entry %d: %v, want %v", i, got, c.want)
+			t.Errorf("entry %d: got %v, want %v", i, got, c.want)
 		}
 	}
 }

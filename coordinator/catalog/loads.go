@@ -7,32 +7,32 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// LoadUnit is how many bytes of memory are a load of one.
+// LoadUnit is the unit of shard load, in bytes of memory.
 const LoadUnit = 1 << 20
 
-// ShardLoad is a shard's size, as its owner reports it with a heartbeat.
+// ShardLoad is a shard's size and traffic, as its primary reports them in a heartbeat.
 type ShardLoad struct {
 	Shard int
 	Keys  int64
-	// Load is the memory of its records, in LoadUnits.
+	// Load is the memory used by the shard's records, in LoadUnits.
 	Load int64
-	// Work is how many commands it has run in a second lately.
+	// OpsPerSec is the shard's recent rate of commands.
 	OpsPerSec int64
 }
 
-// Loads has the reported sizes of all shards, at the leader. Its zero value is empty. It is no part of the
-// state, as it is soon out of date.
+// Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
+// replicated state, because they go out of date quickly.
 type Loads struct{ shards []loadReport }
 
 type loadReport struct {
 	ShardLoad
-	reporter    topology.MemberNumber // 0: nobody
+	reporter    topology.MemberNumber // 0 if there is no report
 	incarnation uint64
-	assignment  topology.Assignment // the shard's, at that time
+	assignment  topology.Assignment // the shard's assignment at the time of the report
 }
 
-// Report takes a member's report of its shards. It ignores shards that the member does not own, and reports of another
-// incarnation.
+// Report records a member's shard loads. It ignores shards for which the member is not the primary, and reports from
+// any incarnation but the current one.
 func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoad) {
 	m := s.ByID(id)
 	if m == nil || m.Incarnation != incarnation {
@@ -48,7 +48,7 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 	}
 }
 
-// Load returns a shard's load, 0 if it is not known.
+// Load returns a shard's load, or 0 if it is unknown.
 func (l *Loads) Load(shard int) int64 {
 	if l == nil || shard >= len(l.shards) {
 		return 0
@@ -56,7 +56,7 @@ func (l *Loads) Load(shard int) int64 {
 	return l.shards[shard].Load
 }
 
-// work returns how many commands a shard runs in a second, 0 if that is not known.
+// opsPerSec returns a shard's command rate, or 0 if it is unknown.
 func (l *Loads) opsPerSec(shard int) int64 {
 	if l == nil || shard >= len(l.shards) {
 		return 0
@@ -64,7 +64,7 @@ func (l *Loads) opsPerSec(shard int) int64 {
 	return l.shards[shard].OpsPerSec
 }
 
-// room tells whether a shard fits into a member's maxmemory, as far as is known.
+// fits reports whether a shard would fit within a member's maxmemory, based on the known loads.
 func (l *Loads) fits(s *State, shard int, to *Member) bool {
 	text, _ := s.Setting("maxmemory")
 	limit, err := strconv.ParseInt(text, 10, 64)
@@ -80,8 +80,8 @@ func (l *Loads) fits(s *State, shard int, to *Member) bool {
 	return load <= limit/LoadUnit
 }
 
-// Keys returns how many keys the member's shards have, as far as its present incarnation has reported that. For
-// a shard that has moved to it, and that it has not reported yet, the last owner's report counts.
+// Keys returns the key counts that member n's current incarnation has reported for its shards. For a shard that has
+// just moved to n and has not been reported yet, it uses the previous primary's report.
 func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 	m := s.ByNumber(n)
 	if l == nil || m == nil {
@@ -100,8 +100,8 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 	return keys
 }
 
-// movedTo tells whether nothing has happened to the shard since the report but a move to its present owner: its
-// data is not lost, and the member that reported it is still one.
+// onlyMovedSince reports whether the only change to the shard since the report is a move to its current primary. Its
+// data must not have been lost, and the reporter must still be a member.
 func (v *loadReport) onlyMovedSince(s *State) bool {
 	current, reporter := &s.shards[v.Shard].Assignment, s.ByNumber(v.reporter)
 	return reporter != nil && (reporter.Incarnation == v.incarnation || slices.Contains(reporter.pastIncarnations, v.incarnation)) &&

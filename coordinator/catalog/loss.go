@@ -7,16 +7,17 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// maxLosses bounds the unacknowledged losses. The oldest is dropped beyond that, so the report itself never ends.
+// maxLosses limits the list of unacknowledged losses. When it is full the oldest is dropped, so new losses are always
+// reported.
 const maxLosses = 32
 
-// lossLog holds the losses of data that no operator has acknowledged yet.
+// lossLog holds the data losses that no operator has acknowledged yet.
 type lossLog struct {
-	losses   []topology.Loss // Oldest first. Directories share the slice, so it is replaced and never modified.
-	lastLoss uint64          // The ID of the latest loss, acknowledged or not.
+	losses   []topology.Loss // Oldest first. Topologies share the slice, so it is replaced rather than modified.
+	lastLoss uint64          // ID of the latest loss, whether acknowledged or not
 }
 
-// recordLoss adds a loss, unless it affects no shard.
+// recordLoss adds a loss, unless it affects no shards.
 func (l *lossLog) recordLoss(loss topology.Loss) {
 	if loss.Shards == 0 {
 		return
@@ -27,8 +28,8 @@ func (l *lossLog) recordLoss(loss topology.Loss) {
 	l.losses = all[max(0, len(all)-maxLosses):]
 }
 
-// NewAcknowledgeLoss acknowledges the losses up to and including an ID. It names that ID so that a repeated or late
-// entry cannot acknowledge a loss that the operator has not seen.
+// NewAcknowledgeLoss returns an entry that acknowledges all losses up to and including the given ID. Naming the ID
+// ensures that a repeated or late entry cannot acknowledge a loss that the operator has not seen.
 func NewAcknowledgeLoss(through uint64) *Entry {
 	e := &troupev1.CatalogAcknowledgeLoss{Through: through}
 	return &Entry{Change: &troupev1.CatalogEntry_AcknowledgeLoss{AcknowledgeLoss: e}}
@@ -61,7 +62,7 @@ func (l *lossLog) encodeLosses(e *troupev1.CatalogSnapshot) {
 	}
 }
 
-// restoreLosses reads what encodeLosses has written, and reports whether that is valid.
+// restoreLosses decodes the output of encodeLosses, and reports whether it is valid.
 func (l *lossLog) restoreLosses(e *troupev1.CatalogSnapshot) bool {
 	l.lastLoss = e.GetLastLoss()
 	for _, v := range e.GetLosses() {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// dropRetained removes b from the in-sync set of a, while b keeps its data.
+// dropRetained removes b from a's in-sync set, while b keeps its data.
 func dropRetained(s *State, apply func(*Entry) Result) {
 	e := NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), false)
 	e.GetReplicaDrop().Retained = true
@@ -23,7 +23,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	dropRetained(s, apply)
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	if actions := failoverActions(s, View{}); len(actions) > 0 || apply(delayed).Refused != IneligibleTarget {
-		t.Fatalf("a stale replica is promoted although its primary may return: %v", actions)
+		t.Fatalf("a stale replica was promoted even though its primary may return: %v", actions)
 	}
 	restored := New()
 	if err := restored.Restore(s.Snapshot()); err != nil {
@@ -31,11 +31,11 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	}
 	join := NewJoin(testMember("a", 2, 200), nil, 2)
 	if r := apply(join); r.Refused != FailoverPending {
-		t.Fatalf("the primary has restarted with empty shards: %+v", r)
+		t.Fatalf("the primary rejoined with empty shards: %+v", r)
 	}
 	apply(restored.Prerequisite(join, View{}))
 	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.previous) > 0 {
-		t.Fatalf("%+v, former processes %v", a, s.previous)
+		t.Fatalf("%+v, previous incarnations %v", a, s.previous)
 	}
 	want := []topology.Loss{{ID: 1, Kind: topology.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}
 	if err := restored.Restore(s.Snapshot()); err != nil || !slices.Equal(restored.losses, want) {
@@ -48,7 +48,7 @@ func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
 	addReplicas(t, s, apply, "ab")
 	dropRetained(s, apply)
 	if addReplicas(t, s, apply, "ac"); s.ByID(id("a")).Stale != (replicaSet{}) {
-		t.Error("the stale replica is kept although the primary is fully replicated")
+		t.Error("the stale replica was kept even though the primary is fully replicated")
 	}
 }
 

@@ -5,29 +5,29 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// roster has the members.
-type memberList struct{ members []Member } // by number
+// memberList holds the members and provides lookups.
+type memberList struct{ members []Member } // sorted by number
 
-// Members returns the members in the order of numbers. The caller must not change them, nor use them after the
-// next entry.
+// Members returns the members, sorted by number. The caller must not modify the slice or use it after the next entry is
+// applied.
 func (r *memberList) Members() []Member { return r.members }
 
-// ByID returns the member with this identity, nil if there is none.
+// ByID returns the member with the given node ID, or nil if there is none.
 func (r *memberList) ByID(id string) *Member {
 	return r.find(func(m *Member) bool { return m.ID == id })
 }
 
-// ByNumber returns the member with this number, nil if there is none.
+// ByNumber returns the member with the given number, or nil if there is none.
 func (r *memberList) ByNumber(n topology.MemberNumber) *Member {
 	return r.find(func(m *Member) bool { return m.Number == n })
 }
 
-// ByName returns the member with this name, nil if there is none.
+// ByName returns the member with the given name, or nil if there is none.
 func (r *memberList) ByName(name string) *Member {
 	return r.find(func(m *Member) bool { return m.Name == name && name != "" })
 }
 
-// ByRaftID returns the member with this raft id, nil if there is none.
+// ByRaftID returns the member with the given Raft ID, or nil if there is none.
 func (r *memberList) ByRaftID(id uint64) *Member {
 	return r.find(func(m *Member) bool { return m.RaftID == id })
 }
@@ -41,7 +41,7 @@ func (r *memberList) find(match func(*Member) bool) *Member {
 	return nil
 }
 
-// in returns the member with this identity, if this is its incarnation.
+// lookupIncarnation returns the member with the given ID, or a refusal if incarnation is not its current one.
 func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, Refusal) {
 	m := r.ByID(string(id))
 	switch {
@@ -53,12 +53,12 @@ func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, 
 	return m, Accepted
 }
 
-// is returns the member whose present process this is.
+// lookupRef returns the member whose current incarnation is p.
 func (r *memberList) lookupRef(p *troupev1.CatalogIncarnation) (*Member, Refusal) {
 	return r.lookupIncarnation(p.GetId(), p.GetIncarnation())
 }
 
-// dropCopies removes the copies that a member has of others' logs.
+// dropReplicasOn removes the given member from every member's replica lists.
 func (r *memberList) dropReplicasOn(member topology.MemberNumber) {
 	for i := range r.members {
 		r.members[i].dropReplicaOn(member)

@@ -8,12 +8,12 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// isID tells whether id is 40 hexadecimal digits.
+// isID reports whether id consists of 40 hexadecimal digits.
 func isID(id string) bool {
 	return len(id) == 40 && strings.Trim(id, "0123456789abcdef") == ""
 }
 
-// newMember reads a member's description of itself; false: it is not valid.
+// newMember decodes a member's description, and reports whether it is valid.
 func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 	m = Member{RaftID: e.GetRaftId(), Member: topology.Member{
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
@@ -31,7 +31,8 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 	return m, ok
 }
 
-// enter sets the member's state from whether it is down and leaving. epoch is that after the present change.
+// setState derives the member's State from down and from whether it is leaving or restarting. epoch is the catalog
+// epoch after the current entry.
 func (m *Member) setState(down bool, at int64, epoch uint64) {
 	state := topology.Up
 	if m.Leaving || m.Restarting {
@@ -48,7 +49,7 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 	}
 }
 
-// join adds a member, or one that was a member before.
+// applyJoin adds a new member or readmits an existing one.
 func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
 	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetStoredShards()) > MaxShards {
@@ -64,7 +65,7 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	if other := s.ByName(m.Name); other != nil && other != known {
 		return refuse(NameTaken)
 	}
-	if known == nil || known.Incarnation != m.Incarnation { // else it was looked at before
+	if known == nil || known.Incarnation != m.Incarnation { // Each incarnation's settings are checked only once.
 		if refused := s.checkClaims(m.ID, e.GetClaims()); refused != Accepted {
 			return refuse(refused)
 		}
@@ -75,7 +76,7 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	if len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned)
 	}
-	at := 0 // the first gap: numbers start at 1
+	at := 0 // Find the lowest unused number. Numbers start at 1.
 	for at < len(s.members) && s.members[at].Number == topology.MemberNumber(at+1) {
 		at++
 	}
@@ -87,8 +88,8 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	return Result{Changed: true, Number: m.Number}
 }
 
-// nextProcess returns a number for a new process. It is the one that was not used for the longest time, as
-// sagas of a process that is gone may still be remembered.
+// nextIncarnationID allocates an ID for a new incarnation. It cycles through the ID space to delay reuse, because sagas
+// from an ended incarnation may still be remembered.
 func (s *State) nextIncarnationID() topology.IncarnationID {
 	for {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
@@ -99,13 +100,14 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 	}
 }
 
-// rejoin makes a member one again. In another incarnation its moves have ended, and its shards are empty but for
-// those whose data is on its disk. Its last process must be down, or have ended, as else both would serve.
+// rejoin readmits an existing member. For a new incarnation, the member's moves are cancelled and its shards restart
+// empty unless their data is on its disk. The previous incarnation must be down or known to have ended, because
+// otherwise both could serve.
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.inSyncVersion = m.Number, m.pastIncarnations, m.inSyncVersion
 	if next.Incarnation == m.Incarnation {
 		if next.RaftID != m.RaftID {
-			return refuse(StaleIncarnation) // a process does not lose its log
+			return refuse(StaleIncarnation) // A running process cannot lose its Raft log.
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync = m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
 		if next.Stale = m.Stale; next.Member == m.Member {
@@ -115,7 +117,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		return Result{Changed: true, Number: m.Number}
 	}
 	if slices.Contains(m.pastIncarnations, next.Incarnation) {
-		return refuse(StaleIncarnation) // a late copy: the process is gone
+		return refuse(StaleIncarnation) // This is a delayed duplicate from an incarnation that has ended.
 	}
 	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned)
@@ -142,7 +144,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
+	// A cluster-wide rollback has already recorded its own loss.
+	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
 		s.recordLoss(topology.Loss{Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number)})
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
@@ -158,7 +161,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	return Result{Changed: true, Number: m.Number}
 }
 
-// count sets how many keys the member's shards have.
+// setKeyCounts updates the key counts of member n's shards.
 func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKeys) {
 	for _, k := range keys {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == n {
@@ -167,7 +170,7 @@ func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKe
 	}
 }
 
-// isIn returns the shards whose data is in what a disk has kept.
+// matchingShards reports, for each stored shard, whether it is the shard's current data.
 func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, k := range stored {
@@ -178,8 +181,9 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[i
 	return present
 }
 
-// lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
-// what it joins with, and moves from and to it end. e is nil if it does not come back.
+// discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs and restart empty,
+// except for those that the join entry e reports on disk. Moves to and from the member are cancelled. e is nil if the
+// member is not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
@@ -195,7 +199,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		if resumePromotion && p.FromStaleReplica() {
 			p.StaleEpoch++
 		}
-		if p.Epoch++; resumePromotion { // its next process takes the shard over, from the copy on its disk
+		if p.Epoch++; resumePromotion { // The new incarnation completes the promotion from the replica on its disk.
 			p.UnderReplicated = true
 			continue
 		}
@@ -206,7 +210,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 	s.recordLoss(loss)
 }
 
-// empty makes a shard begin anew under its epoch, and adds it to a loss.
+// resetEmpty restarts the shard empty at its current epoch, and adds it to loss.
 func (p *shard) resetEmpty(loss *topology.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
 	p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
@@ -214,8 +218,8 @@ func (p *shard) resetEmpty(loss *topology.Loss) {
 	p.recordLostKeys(loss.At)
 }
 
-// lose records the loss of a shard's data. A loss of no keys does not replace an earlier one of some, as a
-// process may crash again and again.
+// recordLostKeys records that the shard lost its data. Losing an empty shard does not overwrite an earlier loss of
+// keys, because a node may crash repeatedly.
 func (p *shard) recordLostKeys(at int64) {
 	if p.keys > 0 || p.LostKeys == 0 {
 		p.LostAt, p.LostKeys = at, p.keys
@@ -229,7 +233,7 @@ func (s *State) applyDown(e *troupev1.CatalogDown) Result {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetTerm() != s.term:
-		return refuse(StaleTerm) // the new leader may have renewed the lease
+		return refuse(StaleTerm) // The new leader may have renewed the lease.
 	case m.State == topology.Down:
 		return unchanged()
 	case e.GetLivenessEpoch() != m.livenessEpoch:

@@ -6,7 +6,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// moveBegin starts to move a shard. The move's identity is the index of its entry, so it is unique.
+// applyMoveBegin starts moving a shard. The move's ID is the index of its entry, which makes it unique.
 func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	if int(e.GetShard()) >= len(s.shards) {
 		return refuse(UnknownShard)
@@ -30,7 +30,7 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	return Result{Changed: true, Move: p.MoveID}
 }
 
-// move returns the shard, if it is moving under this identity.
+// findMove returns shard i if the given move is in progress on it.
 func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 	switch {
 	case int(i) >= len(s.shards):
@@ -41,8 +41,8 @@ func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 	return &s.shards[i], Accepted
 }
 
-// moveCommit makes the target the owner of the shard. It has all the data, so it does not matter whether the
-// source is still up.
+// applyMoveCommit makes the move's target the shard's primary. The target holds all of the data, so the source does not
+// need to be up.
 func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	p, refused := s.findMove(e.GetShard(), e.GetMove())
 	switch {
@@ -51,7 +51,8 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	case s.ByNumber(p.MoveTarget).State == topology.Down:
 		return refuse(IneligibleTarget)
 	}
-	// The target's log has all of the data, and it adds no copy that lacks the beginning.
+	// The shard is fully replicated, because the target's log contains all of its data and the target adds no replica
+	// that missed the start of the move.
 	p.PromotedFrom, p.PreferredPrimary, p.UnderReplicated = 0, 0, false
 	p.SurvivingReplicas = incarnationSet{}
 	p.Epoch++
@@ -60,7 +61,7 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	return changed()
 }
 
-// moveAbort ends a move. The owner stays, and so does the epoch.
+// applyMoveAbort cancels a move. The shard's primary and epoch do not change.
 func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
 	p, refused := s.findMove(e.GetShard(), e.GetMove())
 	if refused != Accepted {
@@ -70,7 +71,8 @@ func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
 	return changed()
 }
 
-// LessSafe tells whether a shard of from would have fewer copies at to, which does not have all of its own yet.
+// MoveReducesReplication reports whether a shard would have fewer replicas after the move, because not all of the
+// target's replicas are in sync yet.
 func (s *State) MoveReducesReplication(from, to *Member) bool {
 	wanted := len(placement.Replicas(s.topologyMembers(), to.Number, s.ReplicationFactor()-1))
 	return to.inSyncCount() < min(from.inSyncCount(), wanted)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// begun is a move that was proposed, and may not be in the state yet.
+// proposedMove is a move that has been proposed but may not have been applied yet.
 type proposedMove struct {
 	shard int
 	epoch uint64
@@ -17,7 +17,7 @@ type proposedMove struct {
 	at    int64
 }
 
-// aborts ends moves that cannot go on.
+// abortMoves proposes to abort the moves that cannot finish.
 func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -32,7 +32,7 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// traffic has the moves under way.
+// activeMoves counts the moves in progress, and records which pairs of members they connect.
 type activeMoves struct {
 	total int
 	pairs map[[2]topology.MemberNumber]bool
@@ -43,8 +43,9 @@ func (t *activeMoves) add(from, to topology.MemberNumber) {
 	t.pairs[[2]topology.MemberNumber{from, to}] = true
 }
 
-// begins starts moves: at once if a shard must leave a member; for even numbers once the members have not
-// changed for settleTime; for load once it has been uneven for slopeTime and there are no other moves.
+// beginMoves proposes new moves. Draining starts immediately. Moves that even out shard counts wait until membership
+// has been stable for settleTime. Load-balancing moves also require a sustained imbalance and no other moves in
+// progress.
 func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 	shards, active := c.placementShards(s, v)
 	quiet := active.total == 0
@@ -56,10 +57,10 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		}
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
 		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, to) {
-			continue // it keeps the shard on its disk if it leaves
+			continue // The shard does not fit, and the source can keep it on disk even if it leaves.
 		}
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
-			continue // its copies are about to come, unless nobody has room for them
+			continue // The target's replicas should be in sync soon, unless no node has memory for them.
 		}
 		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
 			continue
@@ -73,16 +74,17 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		entry := NewMoveBegin(m.Shard, epoch, to.ID)
 		entry.GetMoveBegin().Reason = uint32(m.Reason)
 		actions = append(actions, Propose{entry,
-			fmt.Sprintf("move shard %d of epoch %d from %d to %d: %s", m.Shard, epoch, m.From, m.To, m.Reason)})
+			fmt.Sprintf("move shard %d at epoch %d from member %d to member %d: %s", m.Shard, epoch, m.From, m.To, m.Reason)})
 	}
 	return actions
 }
 
-// planFor returns the moves that are worth making. Commands count once numbers and sizes are even.
+// planMoves returns the moves that are worth making. It balances command rates only once shard counts and sizes are
+// balanced.
 func (s *State) planMoves(shards []placement.Shard) []placement.Move {
 	minOps := int64(topology.DefaultRebalanceOps)
 	if text, ok := s.Setting("rebalance-min-ops"); ok {
-		minOps, _ = strconv.ParseInt(text, 10, 64) // CONFIG SET has checked it
+		minOps, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
 	}
 	members := s.placementMembers()
 	if plan := placement.Plan(shards, members, minSizeImbalance); len(plan) > 0 || minOps <= 0 {
@@ -91,12 +93,12 @@ func (s *State) planMoves(shards []placement.Shard) []placement.Move {
 	return placement.PlanOpsBalance(shards, members, minSizeImbalance, minOps)
 }
 
-// levels tells whether a move is one for load: for data or for commands.
+// isLoadMove reports whether m balances data size or command rate.
 func isLoadMove(m placement.Move) bool {
 	return m.Reason == placement.Load || m.Reason == placement.Busy
 }
 
-// slope updates since when the load has been uneven.
+// trackImbalance records when the load became unbalanced.
 func (c *Controller) trackImbalance(plan []placement.Move, now int64) {
 	imbalanced := slices.ContainsFunc(plan, isLoadMove)
 	if imbalanced && !c.imbalanced {
@@ -105,7 +107,7 @@ func (c *Controller) trackImbalance(plan []placement.Move, now int64) {
 	c.imbalanced = imbalanced
 }
 
-// due tells whether moves for this reason may begin.
+// mayBegin reports whether a move for the given reason may start now.
 func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet bool) bool {
 	switch settled := !s.paused && v.Now-c.membersChangedAt >= settleTime; reason {
 	case placement.Evacuate:
@@ -114,20 +116,20 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet b
 		return settled
 	case placement.Load, placement.Busy:
 		lasting := v.Now-c.imbalancedSince >= opsImbalanceTime || reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
-		// Moves for load come in pairs, and do not mix with others. Those of one round begin at the same time.
+		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start together.
 		return settled && quiet && lasting && (!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}
-	return false // in the catalog every shard has an owner
+	return false // placement.Orphan cannot occur, because every shard in the catalog has a primary.
 }
 
-// assigned returns the shards for placement.Plan, and the moves under way. A shard that is moving counts as its
-// target's, unless the move is to be aborted.
+// placementShards returns the shards in the form that placement.Plan expects, and the moves in progress. A moving shard
+// counts toward its target, unless the move is about to be aborted.
 func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
 	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[[2]topology.MemberNumber]bool{}}
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
-		if p.PreferredPrimary != 0 { // it goes back without a move
+		if p.PreferredPrimary != 0 { // It will return by switchover, without a move.
 			shards[i].Primary, shards[i].Pinned = p.PreferredPrimary, true
 		}
 		if p.MoveTarget == 0 {
@@ -149,7 +151,7 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 	return shards, active
 }
 
-// Plan returns the moves that a rebalance would make beyond those under way. loads may be nil.
+// Plan returns the moves that a rebalance would make in addition to those in progress. loads may be nil.
 func (s *State) Plan(loads *Loads) []placement.Move {
 	shards, _ := new(Controller).placementShards(s, View{Loads: loads})
 	return s.planMoves(shards)

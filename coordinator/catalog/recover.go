@@ -2,9 +2,9 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Recover makes this the state of a new cluster, with this identity, that has only the members that are here.
-// The others are forgotten, and their shards go to those that stay: with their data where these have copies, else empty. It is for a replica that has lost
-// its quorum for good. It is no entry of the log: the other members of the new cluster get the state as a
+// Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. Only the members
+// for which present returns true remain. The shards of the other members fail over to surviving replicas where
+// possible, and restart empty otherwise. Recover bypasses the log, so the other members receive the result as a
 // snapshot.
 func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at int64) error {
 	if s.clusterID == "" || !isID(id) {
@@ -23,8 +23,8 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 	return nil
 }
 
-// Rebuild returns the state of a cluster whose catalog is lost, with the member that is left and what its disk has of
-// shards. found is a NewBootstrap. As with Recover this is no entry of the log.
+// Rebuild reconstructs the state of a cluster whose catalog is lost, from the one remaining member and the shards on
+// its disk. bootstrap must come from NewBootstrap. Like Recover, Rebuild bypasses the log.
 func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.StoredShard) (*State, error) {
 	next := New()
 	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
@@ -45,7 +45,7 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 	return next, next.check()
 }
 
-// goOn forgets the members that are not here.
+// removeMissingMembers fails over and removes every member that is not present.
 func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, at int64) error {
 	var missing []string
 	for i := range s.members {
@@ -53,7 +53,7 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 		if !present(m) {
 			missing = append(missing, m.ID)
 		}
-		if present(m) && s.mayHaveStopped(m) { // it has not, and may be needed as an heir
+		if present(m) && s.mayHaveStopped(m) { // It is evidently still running, and may need to be promoted.
 			m.Restarting = false
 		}
 		m.setState(!present(m), at, s.epoch+1)
@@ -81,8 +81,8 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	return nil
 }
 
-// Missing returns how many shards the members have that are not here, nor their copies, and how many keys these had. known is
-// false if that was not reported for all of them.
+// Missing returns the number of shards and keys on absent members that have no complete replica among the present ones.
+// known is false if some of those shards have no reported key count.
 func (s *State) Missing(present func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
 	known = true
 	for i := range s.members {

@@ -8,24 +8,26 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog has the last
-// mark that all disks have (see coordinator/recovery). If all members are down and one of them has lost its power, all logs are cut off there.
+// After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog
+// has the last mark that all disks have (see coordinator/recovery). If all members are down and one of them has lost
+// its power, all logs are cut off there.
 
-// Mark is one moment in the logs of all processes.
+// RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
-	Number        uint64        // marks are counted
-	LayoutVersion uint64        // see directory.Directory.Layout
-	Positions     []LogPosition // none: there is no such moment. The list is replaced, never changed.
+	Number        uint64 // sequence number
+	LayoutVersion uint64 // see Topology.LayoutVersion
+	// Empty if there is no valid recovery point. The slice is replaced rather than modified.
+	Positions []LogPosition
 }
 
-// Position is where a mark is in the log of a process.
+// LogPosition is the position of a recovery point in one incarnation's log.
 type LogPosition struct {
 	IncarnationID topology.IncarnationID
 	Position      uint64
-	BootID        uint64 // names the start of its machine, 0: not known
+	BootID        uint64 // identifies the boot of the incarnation's machine, or 0 if unknown
 }
 
-// Of returns where the mark is in a process's log; the zero value if it is not there.
+// PositionOf returns the recovery point's position in p's log, or the zero value if it has none.
 func (m *RecoveryPoint) PositionOf(p topology.IncarnationID) LogPosition {
 	if i := slices.IndexFunc(m.Positions, func(at LogPosition) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
@@ -33,7 +35,8 @@ func (m *RecoveryPoint) PositionOf(p topology.IncarnationID) LogPosition {
 	return LogPosition{}
 }
 
-// LastMark returns the mark to which the cluster would go back. It has no positions once a shard has changed hands.
+// LastRecoveryPoint returns the recovery point that the cluster would roll back to. It has no positions if the shard
+// layout has changed since it was taken.
 func (s *State) LastRecoveryPoint() RecoveryPoint {
 	layout := uint64(0)
 	for i := range s.shards {
@@ -45,8 +48,8 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 	return s.recoveryPoint
 }
 
-// NewMark makes m the last mark. m.Number must be that of the one before, unless m has no positions: that ends the last mark,
-// and those that are still being made.
+// NewRecoveryPoint returns an entry that makes m the latest recovery point. m.Number must equal that of the current
+// one, unless m has no positions. Such an entry invalidates the current recovery point and any that are in progress.
 func NewRecoveryPoint(m RecoveryPoint) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: m.encode()}}
 }
@@ -70,7 +73,8 @@ func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (m RecoveryPoint, ok 
 	return m, true
 }
 
-// setMark leaves the epoch as it is: marks come each second, and nobody routes by them.
+// applyRecoveryPoint does not increment the epoch, because recovery points are taken every second and do not affect
+// routing.
 func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	m, ok := decodeRecoveryPoint(e)
 	switch {
@@ -84,15 +88,15 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	return unchanged()
 }
 
-// Restart is what a node with a disk knows of the end of its last process.
+// RestartInfo is what a node's disk records about how its previous incarnation ended.
 type RestartInfo struct {
-	ReplicaLogs   []topology.IncarnationID // whose logs its disk has copies of
-	BootID        uint64                   // as in Position
-	CleanShutdown uint64                   // incarnation of the last process that made all of its log durable before it ended
-	TruncatedAt   uint64                   // where it has cut off its log, see RewindFirst
+	ReplicaLogs   []topology.IncarnationID // incarnations whose logs are replicated on this disk
+	BootID        uint64                   // see LogPosition.BootID
+	CleanShutdown uint64                   // the last incarnation that synced its whole log before stopping
+	TruncatedAt   uint64                   // the position at which the log was truncated; see TruncationRequired
 }
 
-// AddTo adds r to a NewJoin.
+// AddTo adds r to a join entry.
 func (r RestartInfo) AddTo(join *Entry) {
 	e := join.GetJoin()
 	e.BootId, e.CleanShutdown, e.TruncatedAt = r.BootID, r.CleanShutdown, r.TruncatedAt
@@ -101,19 +105,21 @@ func (r RestartInfo) AddTo(join *Entry) {
 	}
 }
 
-// torn tells whether the last process of a member that joins may have lost the end of its log, and there is a mark before that.
+// mayHaveLostLogTail reports whether the machine of a joining member has rebooted since the last recovery point without
+// a clean shutdown, so that the end of its log may be lost.
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	was := last.PositionOf(m.IncarnationID).BootID
 	return was != 0 && e.GetBootId() != 0 && e.GetBootId() != was && e.GetCleanShutdown() != m.Incarnation
 }
 
-// allDown tells whether no member is up that can have keys.
+// allDataNodesDown reports whether every member other than the witnesses is down.
 func (s *State) allDataNodesDown() bool {
 	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down }) == nil
 }
 
-// Unheard tells whether a NewJoin must wait until the leader knows if the whole cluster has lost its power.
+// MustAwaitPeers reports whether the join entry e must wait until the leader knows whether the whole cluster has lost
+// power.
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
 	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
@@ -124,7 +130,8 @@ func (s *State) newTruncate() *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Truncate{Truncate: &troupev1.CatalogTruncate{RecoveryPoint: s.recoveryPoint.Number}}}
 }
 
-// rewind ends the logs of all processes at the last mark. None of these processes is ever up again.
+// applyTruncate requires every member to truncate its log at the last recovery point. None of the current incarnations
+// can be marked up again.
 func (s *State) applyTruncate(e *troupev1.CatalogTruncate) Result {
 	last := s.LastRecoveryPoint()
 	switch {
@@ -142,15 +149,16 @@ func (s *State) rollBackToRecoveryPoint() {
 	loss := topology.Loss{Kind: topology.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
-		m.TruncateAt = cmp.Or(m.TruncateAt, last.PositionOf(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
+		// A member that has been down since an earlier rollback keeps its earlier position.
+		m.TruncateAt = cmp.Or(m.TruncateAt, last.PositionOf(m.IncarnationID).Position)
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
 	s.recoveryPoint = RecoveryPoint{Number: last.Number + 1}
 }
 
-// Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
-// which has gone back to the last mark if the member has lost its power, else s.
+// AfterRestart returns the state from which a member that has not rejoined yet should recover the cluster. If the
+// member has lost power, that is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
 	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
 		return s
@@ -161,12 +169,13 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 	return &next
 }
 
-// stores tells whether the disk of a member that joins has a copy of a process's log.
+// hasReplicaLog reports whether a joining member's disk holds a replica of the given incarnation's log.
 func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of topology.IncarnationID) bool {
 	return slices.Contains(e.GetReplicaLogs(), uint32(of))
 }
 
-// stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.
+// primariesReplicatedOnDisk returns the primaries for which m was an in-sync replica, and whose logs are on the disk
+// that m joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
 		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.DiskReplica == m.Number) && s.hasReplicaLog(e, o.IncarnationID) {
@@ -176,7 +185,8 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 	return primaries
 }
 
-// unopened tells whether a member that joins has the copy on its disk from which its last process was to take a shard over.
+// promotionInterrupted reports whether a joining member's disk still holds the replica from which its previous
+// incarnation was to open shard p after a failover.
 func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
 	return p.PromotedFrom != 0 && !p.FromSwitchover() && s.hasReplicaLog(e, p.PromotedFrom)
 }

@@ -7,21 +7,22 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// TestHeirOfAnHeir: who has the logs of a dead member and of its heir takes over from both, and nobody else does.
+// TestConsecutiveFailovers verifies that only a node that replicated both the failed primary and its successor can be
+// promoted again without data loss.
 func TestConsecutiveFailovers(t *testing.T) {
 	for _, dropped := range []bool{false, true} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, "ac ab bd bc")
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
 		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
-			t.Fatalf("the heir is %d", promoted.Number)
+			t.Fatalf("the promotion candidate is member %d", promoted.Number)
 		}
 		if apply(NewFailover(a, b, true, nil, 1)); dropped {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
 		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
-			t.Fatalf("dropped %v: the next heir is %d, whole %v", dropped, promoted.Number, complete)
+			t.Fatalf("dropped %v: the next candidate is member %d, complete = %v", dropped, promoted.Number, complete)
 		}
 		if apply(NewFailover(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
@@ -29,7 +30,7 @@ func TestConsecutiveFailovers(t *testing.T) {
 	}
 }
 
-// marked returns a cluster of three with a mark, whose members are down but for these.
+// withRecoveryPoint returns a three-member catalog with a recovery point. All members except those in up are down.
 func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
@@ -52,19 +53,20 @@ func restart(who string, r RestartInfo) *Entry {
 	return e
 }
 
-// TestWhenLogsAreCut: only if no member may have gone on, and the end of a log may be lost.
+// TestWhenLogsAreTruncated verifies that logs are truncated only if the end of one may be lost and no member can have
+// kept running.
 func TestWhenLogsAreTruncated(t *testing.T) {
 	for _, c := range []struct {
 		name, up, heard string
 		RestartInfo
 		moved, cut, waits bool
 	}{
-		{name: "all have lost their power", RestartInfo: RestartInfo{BootID: 8}, cut: true},
-		{name: "all were killed", RestartInfo: RestartInfo{BootID: 7}},
-		{name: "the log was closed", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
-		{name: "another one goes on", up: "c", heard: "c", RestartInfo: RestartInfo{BootID: 8}},
-		{name: "another one is silent", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
-		{name: "a shard has moved since", RestartInfo: RestartInfo{BootID: 8}, moved: true},
+		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, cut: true},
+		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
+		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
+		{name: "another node is still running", up: "c", heard: "c", RestartInfo: RestartInfo{BootID: 8}},
+		{name: "another node is unresponsive", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
+		{name: "a shard has moved since the recovery point", RestartInfo: RestartInfo{BootID: 8}, moved: true},
 	} {
 		s, _ := withRecoveryPoint(t, c.up)
 		if c.moved {
@@ -72,12 +74,13 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		}
 		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, m.ID[:1] == c.heard }}
 		if cut := s.Prerequisite(e, v).GetTruncate() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
-			t.Errorf("%s: cut %v, waits %v", c.name, cut, s.MustAwaitPeers(e, v))
+			t.Errorf("%s: truncate = %v, wait = %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
 	}
 }
 
-// TestRewind: nobody joins, is up again or is taken over with more than the mark has.
+// TestTruncate verifies that after a rollback, no member can join, come up or fail over with data beyond the recovery
+// point.
 func TestTruncate(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
 	apply(s.newTruncate())
@@ -85,13 +88,13 @@ func TestTruncate(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
-		t.Errorf("a process that has stood still is back: %+v", r)
+		t.Errorf("a paused incarnation was allowed back: %+v", r)
 	}
 	if err := apply(restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {
-		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
+		t.Fatal("an out-of-sync replica was recorded, or a failover started without an operator: ", err)
 	}
 	remove, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Prerequisite(remove, View{}))

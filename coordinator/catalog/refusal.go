@@ -2,10 +2,10 @@ package catalog
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Refusal is the reason why an entry was refused. It is an error.
+// Refusal is the reason why an entry was refused. It implements error.
 type Refusal uint8
 
-// The refusals. Nodes send each other their values, so new ones must come last.
+// Refusal reasons. The numeric values are sent between nodes, so new ones must be added at the end.
 const (
 	Accepted Refusal = iota
 	Replayed
@@ -51,45 +51,45 @@ const (
 
 var refusals = [...]string{
 	Accepted:           "accepted",
-	Replayed:           "the entry was applied before",
-	Malformed:          "the entry makes no sense",
-	TooLarge:           "the entry is too large",
-	NoCluster:          "there is no cluster yet",
-	OtherCluster:       "this is another cluster",
+	Replayed:           "entry was already applied",
+	Malformed:          "malformed entry",
+	TooLarge:           "entry is too large",
+	NoCluster:          "cluster has not been bootstrapped",
+	OtherCluster:       "entry is for a different cluster",
 	UnknownMember:      "no such member",
-	StaleIncarnation:   "the member is in another incarnation",
-	StaleTerm:          "another leader has taken over",
-	RaftIDTaken:        "another member has this raft id",
-	TooManyMembers:     "the cluster has as many members as it can",
-	NotDown:            "the member is not down",
-	NotLeaving:         "the member is not leaving",
-	OwnsShards:         "the member owns shards",
-	NoEligibleMember:   "nobody is left to take its shards",
+	StaleIncarnation:   "stale member incarnation",
+	StaleTerm:          "stale leader term",
+	RaftIDTaken:        "raft ID is used by another member",
+	TooManyMembers:     "cluster has reached the maximum number of members",
+	NotDown:            "member is not down",
+	NotLeaving:         "member is not leaving",
+	OwnsShards:         "member still has shards",
+	NoEligibleMember:   "no other member can accept the shards",
 	UnknownShard:       "no such shard",
-	StaleEpoch:         "the epoch is another by now",
-	StalePlan:          "the new owners do not fit any more",
-	Moving:             "the shard is moving already",
-	NotMoving:          "there is no such move",
-	SourceDown:         "the shard's owner is down",
-	IneligibleTarget:   "the member cannot take the shard",
-	TooManySettings:    "there are too many settings, or they are too long",
-	TooManyScripts:     "the library of scripts is full: SCRIPT FLUSH empties it",
-	SettingDiffers:     "the cluster has another value of a setting",
-	SettingMissing:     "the cluster has no value of a setting",
-	NameTaken:          "another member has this name",
-	PreviousMayServe:   "the member's last process may still serve",
-	DataAbandoned:      "the cluster goes on without the data that the node has",
-	DiskMissing:        "the data of the member's shards was in another folder",
+	StaleEpoch:         "stale epoch",
+	StalePlan:          "planned shard assignments are no longer valid",
+	Moving:             "shard is already moving",
+	NotMoving:          "no such move",
+	SourceDown:         "shard's primary is down",
+	IneligibleTarget:   "target member cannot accept the shard",
+	TooManySettings:    "settings exceed the count or size limit",
+	TooManyScripts:     "script cache is full: run SCRIPT FLUSH to empty it",
+	SettingDiffers:     "a setting differs from the cluster's value",
+	SettingMissing:     "a setting is not set in the cluster",
+	NameTaken:          "name is used by another member",
+	PreviousMayServe:   "member's previous incarnation may still be serving",
+	DataAbandoned:      "cluster has abandoned this node's data",
+	DiskMissing:        "member's shards are in a different data directory",
 	UnsupportedVersion: "this release of Troupe does not support the cluster version in force: run the same release as the other nodes",
-	TooManyReplicas:    "the member's data has as many copies as it can",
-	FailoverPending:    "a copy of what the member's last process had takes over first",
-	ShardMissing:       "the copy does not have a shard that others have",
-	ReplicaRequired:    "the owner reaches nobody, and its copy is up: that takes over",
-	WitnessHasShards:   "the member has shards, which a witness does not keep: drain it first",
-	TruncationRequired: "the cluster has lost its power, and the member's log must be cut off at the last mark",
-	AwaitingPeers:      "it is not known yet whether the other members have lost their power too",
-	UnclaimedShards:    "shards were handed over to the member's last process: it must look for them on its disk",
-	UnknownLoss:        "no loss of data has this ID",
+	TooManyReplicas:    "member has the maximum number of replicas",
+	FailoverPending:    "failover of the member's previous incarnation is pending",
+	ShardMissing:       "replica is missing a shard",
+	ReplicaRequired:    "primary is isolated and will fail over to its replica",
+	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
+	TruncationRequired: "cluster lost power: the member's log must be truncated to the last recovery point",
+	AwaitingPeers:      "waiting to learn whether the other members also lost power",
+	UnclaimedShards:    "member must check its disk for shards that its previous incarnation received by switchover",
+	UnknownLoss:        "no data loss has this ID",
 }
 
 func (r Refusal) Error() string {
@@ -99,22 +99,23 @@ func (r Refusal) Error() string {
 	return "catalog: refused"
 }
 
-// Result is the result of an entry.
+// Result is the outcome of applying an entry.
 type Result struct {
-	// Request is the entry's, for the proposer that waits for it.
+	// Request echoes the entry's Request, so that the waiting proposer can be found.
 	Request uint64
-	// Epoch is the catalog's after the entry.
+	// Epoch is the catalog epoch after the entry.
 	Epoch uint64
-	// Changed tells that the epoch has grown. An entry without an effect is accepted and changes nothing.
+	// Changed is set if the epoch was incremented. An entry that has no effect is accepted with Changed unset.
 	Changed bool
 	Refused Refusal
-	// Number is the number of a member that has joined.
+	// Number is the member number assigned by a bootstrap or join.
 	Number topology.MemberNumber
-	// Move is the identity of a move that has begun. With RewindFirst it is the position at which the log is to end.
+	// Move is the ID of a move that was started. With TruncationRequired, it is the position at which to truncate the
+	// log.
 	Move uint64
 }
 
-// Err returns the refusal as an error, nil if there is none.
+// Err returns the refusal as an error, or nil if the entry was accepted.
 func (r Result) Err() error {
 	if r.Refused == Accepted {
 		return nil
@@ -124,7 +125,7 @@ func (r Result) Err() error {
 
 func refuse(r Refusal) Result { return Result{Refused: r} }
 
-// same accepts an entry that has no effect.
+// unchanged returns the result of an accepted entry that does not increment the epoch.
 func unchanged() Result { return Result{} }
 
 func changed() Result { return Result{Changed: true} }

@@ -9,47 +9,49 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Process names a member's process.
+// IncarnationRef identifies one incarnation of a member in a catalog entry.
 type IncarnationRef struct {
-	ID          string // the member's
+	ID          string // the member's node ID
 	Incarnation uint64
 }
 
-// process returns m's process by name.
+// incarnationRef returns a reference to m's current incarnation.
 func (m *Member) incarnationRef() IncarnationRef { return IncarnationRef{m.ID, m.Incarnation} }
 
 func (p IncarnationRef) encode() *troupev1.CatalogIncarnation {
 	return &troupev1.CatalogIncarnation{Id: []byte(p.ID), Incarnation: p.Incarnation}
 }
 
-// NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
-// epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
-// changed that m has here.
+// NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
+// given shards at their current epochs. m must already be waiting for the replica's acknowledgements when it proposes
+// the entry. The entry has no effect if the in-sync set has changed since m was read.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Shards: encodeStoredShards(shards),
 	}}}
 }
 
-// NewCopyDrop says that the process by may not have all of the log of m's any more. m's process must wait for it until the
-// entry is known to be carried out. From then on no earlier NewCopyAdd has an effect. alone: m reaches no other member,
-// so the leader may refuse it, see Sick.
+// NewReplicaDrop returns an entry that removes replica from m's in-sync set. m must keep waiting for the replica's
+// acknowledgements until it knows that the entry was applied. After that, no earlier NewReplicaAdd can take effect.
+// isolated means that m can reach no other member, in which case the leader may refuse the entry; see
+// ShouldFailOverIsolated.
 func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Isolated: isolated,
 	}}}
 }
 
-// NewCovered says that all copies of the log of m's process have the data of these shards, under their present epochs. It has
-// no effect once the copies have changed that m has here.
+// NewMarkReplicated returns an entry that records that all of m's in-sync replicas hold the given shards at their
+// current epochs. It has no effect if the in-sync set has changed since m was read.
 func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MarkReplicated{MarkReplicated: &troupev1.CatalogMarkReplicated{
 		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), InSyncVersion: m.inSyncVersion,
 	}}}
 }
 
-// NewTakeOver gives the shards of m's process, and all that it has promised, to heir, which must have a copy of its log that
-// is in sync. ended: that process has ended for certain, else m must be down. In either case the process is over for good.
+// NewFailover returns an entry that transfers m's shards and prepared transactions to promoted, which must be an
+// in-sync replica of m or one of the fallbacks that lastResortCandidate allows. m must be down, unless ended asserts
+// that its incarnation has certainly stopped. In either case the incarnation can never return.
 func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
@@ -57,7 +59,7 @@ func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *En
 	}}}
 }
 
-// Copies returns how many processes are to have each shard's data, the owner's included.
+// ReplicationFactor returns the number of nodes that should store each shard, including its primary.
 func (s *State) ReplicationFactor() int {
 	text, _ := s.Setting("replication-factor")
 	n, err := strconv.Atoi(text)
@@ -67,9 +69,10 @@ func (s *State) ReplicationFactor() int {
 	return min(max(n, 1), topology.MaxReplicationFactor)
 }
 
-// Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
-// there is none for which fit is true, which may be nil. whole tells that nothing would be lost. Such members come first, then those
-// that do not leave, then those whose own copies have m's log too, then the next in the ring.
+// PromotionCandidate returns the best in-sync replica to promote in place of m, or nil if none satisfies eligible. A
+// nil eligible accepts all. complete reports whether the candidate holds all of m's shards. Candidates are ranked by
+// the number of shards they lack, then by whether they are leaving, then by how many of m's replicas are also their
+// own, and finally by ring order.
 func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
 	var best []int
 	for _, c := range m.InSync {
@@ -84,7 +87,7 @@ func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chos
 	return chosen, chosen != nil && s.missingShards(m, chosen) == 0
 }
 
-// copyAdd takes a copy into those of its owner that may take over.
+// applyReplicaAdd adds a replica to its primary's in-sync set, which makes it eligible for promotion.
 func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	primary, refused := s.lookupRef(e.GetPrimary())
 	if refused != Accepted {
@@ -111,7 +114,8 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		}
 	}
 	for i := range present {
-		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0 // else this is the only copy
+		// If free is 0, the new replica is the only one.
+		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
 	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, replica.Number)
@@ -120,7 +124,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	return changed()
 }
 
-// have returns those of the shards that are the owner's, under the same epochs.
+// currentShards returns the subset of shards that are still assigned to primary at the given epochs.
 func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, k := range shards {
@@ -131,8 +135,8 @@ func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredS
 	return present
 }
 
-// copyDrop removes a copy. It is a change even if the copy is not there, so that an entry that adds it, and is still under
-// way, has no effect.
+// applyReplicaDrop removes a replica from the in-sync set. It counts as a change even if the replica is not in the set,
+// which invalidates any entry that adds it and is still in flight.
 func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
@@ -140,10 +144,11 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		return refuse(refused)
 	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case primary.TruncateAt != 0: // what it has done since the mark must not be acknowledged
+	case primary.TruncateAt != 0: // Writes after the recovery point must not be acknowledged.
 		return refuse(TruncationRequired)
 	}
-	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted { // else the process is over, and was removed with that
+	// Otherwise the replica's incarnation has ended, which already removed it.
+	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted {
 		wasInSync := primary.HasInSyncReplica(&replica.Member)
 		keptStale := primary.Stale
 		primary.dropReplicaOn(replica.Number)
@@ -151,7 +156,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		case !e.GetRetained():
 		case wasInSync:
 			primary.addStale(topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
-		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
+		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica unchanged.
 			primary.Stale = keptStale
 		}
 		s.releaseStale(primary)
@@ -160,15 +165,15 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	return changed()
 }
 
-// copiedAtAll tells whether there is a copy of the log of m's process.
+// hasReplicas reports whether m has at least one in-sync replica.
 func (m *Member) hasReplicas() bool { return m.InSync[0].Member != 0 }
 
-// copyCount returns how many copies the log of m's process has.
+// inSyncCount returns the size of m's in-sync replica set.
 func (m *Member) inSyncCount() int {
 	return slices.Index(append(m.InSync[:], topology.Replica{}), topology.Replica{})
 }
 
-// dropCopies removes the copy that a member has.
+// dropReplicaOn removes the given member from all of m's replica lists.
 func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 	if m.DiskReplica == member {
 		m.DiskReplica = 0
@@ -176,7 +181,7 @@ func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 	m.InSync, m.Stale = without(m.InSync, member), without(m.Stale, member)
 }
 
-// covered notes that shards are in all copies of their owner's log.
+// applyMarkReplicated clears UnderReplicated for shards that all of the primary's replicas now hold.
 func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
@@ -194,7 +199,7 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	return r
 }
 
-// takeOver gives what a process had to another one that has a copy of its log.
+// applyFailover promotes a replica to primary for all shards of a failed incarnation.
 func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	failed, refused := s.lookupRef(e.GetDead())
 	if refused != Accepted {
@@ -237,11 +242,12 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 		default:
 			p.resetEmpty(&loss)
 		}
-		p.UnderReplicated = true // also if it is empty, which copies of the heir's log do not know yet
+		// This applies to an emptied shard too, because the new primary's replicas do not know it yet.
+		p.UnderReplicated = true
 	}
 	s.recordLoss(loss)
 	if stale {
-		// A stale replica must not answer for the primary's transactions, because it would deny votes that it has missed.
+		// A stale replica must not resolve the primary's transactions, because it would deny votes that it missed.
 		s.dropPrevious(failed.Number)
 	} else {
 		s.transferPrevious(failed, promoted.Number)
@@ -252,8 +258,9 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	return changed()
 }
 
-// heirFirst returns the member that has to take over from m's last process before the next one joins by e;
-// nil: there is none for which fit is true, or shards would be lost with that which the disk has.
+// candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with e. It returns
+// nil if no replica is eligible, or if the replica is incomplete and every shard that it lacks is on the joining
+// member's disk.
 func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
 	chosen, complete := s.PromotionCandidate(m, eligible)
 	if chosen == nil || complete {
@@ -268,8 +275,9 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	return nil
 }
 
-// Before returns the entry that is to be carried out before a NewJoin or a NewForget, nil: there is none. With that a copy
-// takes over what the member's process has. The copy must be at a member that is fit.
+// Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. This
+// is usually a failover to a responsive replica, which preserves the data of the member's previous incarnation. It can
+// also truncate the logs after a power failure, or mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
@@ -289,13 +297,14 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
 	case ended && m.State != topology.Down && cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
-		// If all processes have ended, each member would wait for the process that another one had.
+		// Without this, after a restart of all nodes each member would wait for another member's ended incarnation.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
 	return nil
 }
 
-// end notes that a member's process is over for good: the copies that it has, and those of its log, are of no use.
+// retireIncarnation records that m's incarnation has ended permanently. It discards both m's replicas and the replicas
+// that m held for other members.
 func (s *State) retireIncarnation(m *Member) {
 	if m.Incarnation != 0 {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
@@ -306,8 +315,8 @@ func (s *State) retireIncarnation(m *Member) {
 	s.dropReplicasOn(m.Number)
 }
 
-// Deposed tells whether another member has taken over from a process, and its own member has no process since; or
-// whether the cluster has gone back to a mark while the process did not answer.
+// Superseded reports whether the cluster has moved on without the given incarnation. Either it was failed over and the
+// member has not rejoined since, or the cluster rolled back to a recovery point while it was unresponsive.
 func (s *State) Superseded(id string, incarnation uint64) bool {
 	m := s.ByID(id)
 	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) || m.Incarnation == incarnation && m.TruncateAt != 0)

@@ -10,9 +10,9 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// set sets all settings of the entry, or none. The proposer has checked their values.
+// applySettings applies either all of the settings or none. The proposer has already validated their values.
 func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
-	created, next := map[string]bool{}, map[string]int{} // the lengths
+	created, next := map[string]bool{}, map[string]int{} // next holds the length of each value
 	for _, v := range s.settings {
 		next[v.name] = len(v.value)
 	}
@@ -31,7 +31,7 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	}
 	delete(next, UsersSetting)
 	size := 0
-	for name, length := range next { // the order is not seen
+	for name, length := range next { // Iteration order does not affect the result.
 		size += len(name) + length
 	}
 	if len(s.settings)+len(created) > MaxSettings || size > MaxSettingBytes {
@@ -54,7 +54,7 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	return r
 }
 
-// digest returns the form in which a node that joins shows a setting's value to others.
+// digest returns the hash with which a node proves that it has a setting's value without revealing it.
 func digest(node string, name, value []byte) []byte {
 	h := sha256.New()
 	for _, part := range [][]byte{[]byte("troupe setting"), []byte(node), name, value} {
@@ -64,7 +64,7 @@ func digest(node string, name, value []byte) []byte {
 	return h.Sum(nil)
 }
 
-// loadScript adds a script to the library.
+// applyScriptLoad adds a script to the script cache.
 func (s *State) applyScriptLoad(e *troupev1.CatalogScriptLoad) Result {
 	if len(e.GetBody()) > MaxScript {
 		return refuse(TooLarge)
@@ -87,7 +87,8 @@ func (s *State) applyScriptLoad(e *troupev1.CatalogScriptLoad) Result {
 	return changed()
 }
 
-// flushScripts empties the library. That is a change even if it is empty, as nodes have to drop scripts of their own.
+// applyScriptFlush empties the script cache. It counts as a change even if the cache is empty, because nodes must also
+// drop their local scripts.
 func (s *State) applyScriptFlush() Result {
 	s.scripts = nil
 	s.scriptsEpoch, s.flushEpoch = s.epoch+1, s.epoch+1

@@ -2,18 +2,19 @@ package catalog
 
 import troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 
-// UsersSetting is the setting that has the cluster's users. It has a limit of its own, MaxUsersBytes.
+// UsersSetting is the setting that stores the cluster's ACL users. It has its own size limit, MaxUsersBytes.
 const UsersSetting = "acl-users"
 
-// NewSettingsSwap sets the settings after if the cluster has the settings before, both pairs of name and value. Else it is
-// refused with StaleEpoch. A setting that the cluster does not have counts as "".
+// NewSettingsSwap returns a compare-and-swap entry that applies the settings in after if the cluster currently has
+// those in before. Both hold name-value pairs, and an unset setting compares equal to "". If the comparison fails, the
+// entry is refused with StaleEpoch.
 func NewSettingsSwap(before, after []string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_SettingsSwap{SettingsSwap: &troupev1.CatalogSettingsSwap{
 		Claims: claimsOf("", before), Settings: encodeSettings(after),
 	}}}
 }
 
-// claimsOf returns settings with digests in the place of their values.
+// claimsOf encodes settings with each value replaced by its digest.
 func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
 	claims := encodeSettings(pairs)
 	for _, c := range claims {
@@ -31,5 +32,5 @@ func (s *State) applySettingsSwap(e *troupev1.CatalogSettingsSwap) Result {
 			return refuse(StaleEpoch)
 		}
 	}
-	return unchanged() // the entry was proposed twice
+	return unchanged() // The entry is a duplicate.
 }

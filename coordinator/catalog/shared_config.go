@@ -9,12 +9,12 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// library has the values of CONFIG that hold for the whole cluster, its scripts and its functions.
+// sharedConfig holds the cluster-wide CONFIG settings, scripts and functions.
 type sharedConfig struct {
-	settings  []setting // by name
-	scripts   []script  // by sha
+	settings  []setting // sorted by name
+	scripts   []script  // sorted by SHA1
 	functions *Functions
-	// The epochs of their last changes.
+	// The epochs of the last settings change, script cache change and script flush.
 	settingsEpoch, scriptsEpoch, flushEpoch uint64
 }
 
@@ -22,7 +22,7 @@ type setting struct{ name, value string }
 
 type script struct{ sha, body string }
 
-// Setting returns a value of CONFIG that holds for the whole cluster.
+// Setting returns the value of a cluster-wide CONFIG setting.
 func (l *sharedConfig) Setting(name string) (value string, ok bool) {
 	i, ok := l.findSetting(name)
 	if !ok {
@@ -31,17 +31,17 @@ func (l *sharedConfig) Setting(name string) (value string, ok bool) {
 	return l.settings[i].value, true
 }
 
-// EachSetting calls f with all settings in the order of names.
+// EachSetting calls f for each setting, in order of name.
 func (l *sharedConfig) EachSetting(f func(name, value string)) {
 	for _, v := range l.settings {
 		f(v.name, v.value)
 	}
 }
 
-// SettingsEpoch returns the epoch of the last change of a setting.
+// SettingsEpoch returns the epoch at which a setting last changed.
 func (l *sharedConfig) SettingsEpoch() uint64 { return l.settingsEpoch }
 
-// Script returns the body of a script of the library by its SHA1 in hexadecimal.
+// Script returns the body of the cached script with the given hexadecimal SHA1.
 func (l *sharedConfig) Script(sha string) (body string, ok bool) {
 	i, ok := l.findScript(sha)
 	if !ok {
@@ -50,17 +50,17 @@ func (l *sharedConfig) Script(sha string) (body string, ok bool) {
 	return l.scripts[i].body, true
 }
 
-// EachScript calls f with all scripts in the order of digests.
+// EachScript calls f for each cached script, in order of SHA1.
 func (l *sharedConfig) EachScript(f func(sha, body string)) {
 	for _, v := range l.scripts {
 		f(v.sha, v.body)
 	}
 }
 
-// ScriptsEpoch returns the epoch of the last change of the library.
+// ScriptsEpoch returns the epoch at which the script cache last changed.
 func (l *sharedConfig) ScriptsEpoch() uint64 { return l.scriptsEpoch }
 
-// FlushEpoch returns the epoch of the last flush of the library.
+// FlushEpoch returns the epoch at which the script cache was last flushed.
 func (l *sharedConfig) FlushEpoch() uint64 { return l.flushEpoch }
 
 func (l *sharedConfig) findSetting(name string) (int, bool) {
@@ -71,7 +71,8 @@ func (l *sharedConfig) findScript(sha string) (int, bool) {
 	return slices.BinarySearchFunc(l.scripts, sha, func(v script, sha string) int { return cmp.Compare(v.sha, sha) })
 }
 
-// differs refuses settings of a node that joins if the cluster has other values.
+// checkClaims compares the digests of the settings that a node expects with the cluster's values, and returns a refusal
+// if any differs.
 func (l *sharedConfig) checkClaims(node string, claims []*troupev1.CatalogSetting) Refusal {
 	for _, c := range claims {
 		switch value, _ := l.Setting(string(c.GetName())); {

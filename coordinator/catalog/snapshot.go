@@ -10,7 +10,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Snapshot returns the whole state, the same bytes for the same state.
+// Snapshot encodes the whole state. Equal states produce identical bytes.
 func (s *State) Snapshot() []byte {
 	e := &troupev1.CatalogSnapshot{
 		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.clusterName),
@@ -39,7 +39,7 @@ func (s *State) Snapshot() []byte {
 	return e.Encode()
 }
 
-// encode returns the member's description, and its state in the catalog.
+// encode returns the member's description together with its state in the catalog.
 func (m *Member) encode() *troupev1.CatalogMember {
 	e := &troupev1.CatalogMember{
 		Id: []byte(m.ID), Name: []byte(m.Name), Zone: []byte(m.Zone), Host: []byte(m.Host),
@@ -63,11 +63,11 @@ func encodeReplicas(set replicaSet) (e []*troupev1.CatalogReplica) {
 	return e
 }
 
-// Restore replaces the state by one that Snapshot has returned. If data is not valid it returns an error, and
-// changes nothing.
+// Restore replaces the state with one that Snapshot returned. If data is invalid, it returns an error and changes
+// nothing.
 func (s *State) Restore(data []byte) error {
 	if len(data) > MaxSnapshot {
-		return fmt.Errorf("restore catalog: %d bytes, more than %d", len(data), MaxSnapshot)
+		return fmt.Errorf("restore catalog: snapshot of %d bytes exceeds the limit of %d", len(data), MaxSnapshot)
 	}
 	e, err := troupev1.DecodeCatalogSnapshot(data)
 	if err != nil {
@@ -80,22 +80,22 @@ func (s *State) Restore(data []byte) error {
 	}
 	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
 	if !n.incarnationHistory.restore(e) {
-		return errors.New("restore catalog: the processes make no sense")
+		return errors.New("restore catalog: invalid incarnation history")
 	}
 	if !n.restoreLosses(e) {
-		return errors.New("restore catalog: invalid losses of data")
+		return errors.New("restore catalog: invalid data loss records")
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
 		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers || v.GetIncarnationId() > topology.MaxIncarnationID {
-			return errors.New("restore catalog: a member makes no sense")
+			return errors.New("restore catalog: invalid member")
 		}
 		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetRestarting(), v.GetPastIncarnations()
 		m.setState(v.GetDown(), v.GetSince(), 0)
 		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
 		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
-			return errors.New("restore catalog: the copies of a member's log make no sense")
+			return errors.New("restore catalog: invalid replica set")
 		}
 		n.members = append(n.members, m)
 	}
@@ -134,7 +134,7 @@ func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
 		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers || v.GetPromotedFrom() > topology.MaxIncarnationID {
-			return errors.New("restore catalog: a shard makes no sense")
+			return errors.New("restore catalog: invalid shard")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
 			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(), MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),

@@ -8,19 +8,21 @@ import (
 )
 
 // A replica that is dropped from the in-sync set keeps its data until its primary is fully replicated again. It is
-// never promoted while the primary's data may come back, because it lacks acknowledged writes. It is promoted only
-// when the shards would otherwise restart empty: the primary restarts without a disk, or an operator gives it up.
+// never promoted while the primary's data may still return, because it lacks acknowledged writes. It is promoted only
+// when the shards would otherwise restart empty, which happens when the primary restarts without a disk or an operator
+// removes it.
 
 // replicaSet lists replicas, followed by zero values.
 type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
 
-// without returns the set without the replica on a member.
+// without returns set with the replica on the given member removed.
 func without(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
 	copy(rest[:], slices.DeleteFunc(set[:], func(c topology.Replica) bool { return c.Member == member }))
 	return rest
 }
 
-// addStale records a replica that has just left m's in-sync set. It comes first, because it lacks the fewest writes.
+// addStale records a replica that has just left m's in-sync set. It goes first in the list, because it lacks the fewest
+// writes.
 func (m *Member) addStale(replica topology.Replica) {
 	copy(m.Stale[1:], m.Stale[:])
 	m.Stale[0] = replica
@@ -33,8 +35,8 @@ func (s *State) releaseStale(m *Member) {
 	}
 }
 
-// staleHeir returns the most recent stale replica of m that is up and for which fit, which may be nil, is true. It
-// returns nil if there is none, if m has no shards, or if an in-sync replica is up.
+// staleCandidate returns m's most recent stale replica that is up and satisfies eligible, which may be nil. It returns
+// nil if there is none, if m has no shards, or if an in-sync replica is up.
 func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
 		return nil
@@ -48,8 +50,8 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	return nil
 }
 
-// staleHeirFirst returns the stale replica to promote before m's next process joins, or nil if there is none or the
-// new process may have the data itself.
+// staleCandidateBeforeJoin returns the stale replica to promote before m's next incarnation joins. It returns nil if
+// there is none, or if the new incarnation may have the data itself.
 func (s *State) staleCandidateBeforeJoin(m *Member, join *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
 	if m.DiskID != 0 || len(join.GetStoredShards()) > 0 {
 		return nil

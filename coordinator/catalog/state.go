@@ -7,32 +7,32 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Member is a member as the catalog knows it.
+// Member extends topology.Member with state that only the catalog needs.
 type Member struct {
 	topology.Member
-	// RaftID is its identity in the catalog's group.
+	// RaftID identifies the member in the catalog's Raft group.
 	RaftID uint64
-	// Leaving: it was told to leave, even if it is down now.
+	// Leaving is set if the member was asked to leave. It remains set while the member is down.
 	Leaving          bool
-	livenessEpoch    uint64   // the epoch at which it went down or came up last
-	pastIncarnations []uint64 // earlier incarnations, the latest last
-	inSyncVersion    uint64   // the epoch at which Copies changed last
+	livenessEpoch    uint64   // the epoch at which the member last went down or came up
+	pastIncarnations []uint64 // oldest first
+	inSyncVersion    uint64   // index of the entry that last changed InSync
 }
 
-// shard is a shard's assignment, and how many keys it was last known to have.
+// shard is a shard's assignment and its last known key count.
 type shard struct {
 	topology.Assignment
 	keys int64
 }
 
-// State is the catalog. It starts empty, and only Apply and Restore change it. All its lists are sorted, so
-// that equal states have equal snapshots.
+// State is the catalog's replicated state. It starts empty, and is changed by Apply, Restore and Recover. All of its
+// lists have a deterministic order, so equal states produce equal snapshots. It is not safe for concurrent use.
 type State struct {
-	applied   uint64 // index of the last entry
+	applied   uint64 // index of the last applied entry
 	epoch     uint64
-	term      uint64 // of the newest leader, whose word counts
-	clusterID string // "": not bootstrapped
-	// origin is the identity with which the cluster was founded, if it was recovered since.
+	term      uint64 // the latest leader's term; Down and Up entries from other terms are refused
+	clusterID string // empty until the cluster is bootstrapped
+	// origin is the cluster's original ID if it has been recovered, and empty otherwise.
 	origin      string
 	recoveries  uint32
 	clusterName string
@@ -52,17 +52,17 @@ func New() *State { return &State{} }
 // Epoch returns the number of changes so far.
 func (s *State) Epoch() uint64 { return s.epoch }
 
-// Applied returns the index of the last entry.
+// Applied returns the index of the last applied entry.
 func (s *State) Applied() uint64 { return s.applied }
 
-// Term returns the term of the last leader that has opened one.
+// Term returns the term of the latest Lead entry.
 func (s *State) Term() uint64 { return s.term }
 
-// Cluster returns the cluster's identity and name, "" before there is one.
+// Cluster returns the cluster's ID and name, which are empty before bootstrap.
 func (s *State) Cluster() (id, name string) { return s.clusterID, s.clusterName }
 
-// Origin returns the identity with which the cluster was founded, and how often it was
-// recovered since, each time under another identity.
+// Origin returns the ID with which the cluster was bootstrapped, and how many times it has been recovered. Each
+// recovery assigns a new ID.
 func (s *State) Origin() (id string, recoveries int) {
 	return cmp.Or(s.origin, s.clusterID), int(s.recoveries)
 }
@@ -70,13 +70,13 @@ func (s *State) Origin() (id string, recoveries int) {
 // Shards returns the number of shards.
 func (s *State) Shards() int { return len(s.shards) }
 
-// Assignment returns the assignment of a shard.
+// Assignment returns the assignment of shard i.
 func (s *State) Assignment(i int) topology.Assignment { return s.shards[i].Assignment }
 
-// Paused tells whether moves for even numbers or loads are stopped.
+// Paused reports whether balancing moves are paused.
 func (s *State) Paused() bool { return s.paused }
 
-// Owned returns how many shards a member has.
+// ShardCount returns the number of shards for which member n is the primary.
 func (s *State) ShardCount(n topology.MemberNumber) (count int) {
 	for i := range s.shards {
 		if s.shards[i].Primary == n {
@@ -86,18 +86,18 @@ func (s *State) ShardCount(n topology.MemberNumber) (count int) {
 	return count
 }
 
-// Directory returns the state as a directory, for the node with this identity. leader and voters are raft ids.
-// slots must have the catalog's number of shards.
+// Topology returns a routing snapshot of the state for the node with ID self. leader and voters are Raft IDs. slots
+// must have the same number of shards as the catalog.
 func (s *State) Topology(slots *topology.Slots, self string, leader uint64, voters []uint64) *topology.Topology {
 	if slots.Shards() != len(s.shards) {
-		panic("catalog: a directory of another number of shards")
+		panic("catalog: slot map has the wrong number of shards")
 	}
 	d := &topology.Topology{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}
-	// A process that has failed over never runs again, so its version must not disable anything for the others.
+	// An incarnation that was failed over never runs again, so its version must not restrict the other members.
 	running := s.find(func(m *Member) bool { return m.Incarnation != 0 })
 	for i := range s.members {
 		m := &s.members[i]

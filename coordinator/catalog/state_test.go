@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// randomEntry draws an entry that may make sense, and may be late.
+// randomEntry generates an entry that may be invalid or out of date.
 func randomEntry(t *rapid.T, s *State) *Entry {
 	letter := func(name string) string { return id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, name)) }
 	shard := rapid.IntRange(0, 4).Draw(t, "shard")
@@ -29,7 +29,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	late := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
 	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
 	at := int64(rapid.IntRange(0, 1000).Draw(t, "at"))
-	if s.Shards() > 0 && rapid.Bool().Draw(t, "of copies") {
+	if s.Shards() > 0 && rapid.Bool().Draw(t, "replication entry") {
 		return randomReplicationEntry(t, s, who)
 	}
 	switch rapid.IntRange(0, 15).Draw(t, "kind") {
@@ -38,7 +38,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		join := rejoinEntry(l, uint64(rapid.IntRange(1, 12).Draw(t, "incarnation")), uint64(l[0])+
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
-		if rapid.Bool().Draw(t, "has kept data") {
+		if rapid.Bool().Draw(t, "has stored data") {
 			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
 		}
 		return join
@@ -72,7 +72,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	}).Draw(t, "value")
 }
 
-// randomCopyEntry draws an entry about the copies of a member's log.
+// randomReplicationEntry generates an entry about a member's replicas.
 func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	other := s.ByID(id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "other")))
 	if other == nil {
@@ -86,7 +86,7 @@ func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	}
 	primary := *who
 	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "copied") / 4)
-	switch rapid.IntRange(0, 11).Draw(t, "about copies") {
+	switch rapid.IntRange(0, 11).Draw(t, "replication entry kind") {
 	case 0, 1, 2:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present)
 	case 3:
@@ -107,9 +107,9 @@ func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	return NewFailover(who, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
 }
 
-// TestAnyEntriesKeepTheCatalogWhole: one owner a shard, epochs never go back, what is
-// refused changes nothing, and replicas are equal, those too that were restored from
-// a snapshot or apply something twice.
+// TestRandomEntriesPreserveInvariants verifies that each shard has one primary per epoch, that epochs never decrease,
+// and that refused entries change nothing. Two nodes must stay identical even if one restores from snapshots and
+// receives entries twice.
 func TestRandomEntriesPreserveInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, replica := New(), New()
@@ -134,13 +134,13 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 				replica = restored
 			}
 			if other := replica.Apply(index, data); other != r {
-				t.Fatalf("%v: a replica says %+v, another %+v", e, other, r)
+				t.Fatalf("%v: one node returned %+v, the other %+v", e, other, r)
 			}
 			if again := replica.Apply(index, data); again.Refused != Replayed {
 				t.Fatalf("applied twice: %+v", again)
 			}
 			if !bytes.Equal(s.Snapshot(), replica.Snapshot()) {
-				t.Fatalf("replicas differ after %v", e)
+				t.Fatalf("states differ after %v", e)
 			}
 			return r
 		}
@@ -153,7 +153,7 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 	})
 }
 
-// checkStep holds the epoch to the change.
+// checkStep verifies that the epoch increased exactly if the state changed.
 func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	was := New()
 	if err := was.Restore(before); err != nil {
@@ -164,7 +164,7 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	}
 	was.applied = s.applied
 	if now := s.Snapshot(); r.Changed == bytes.Equal(was.Snapshot(), now) {
-		t.Fatalf("%+v, though the state says otherwise", r)
+		t.Fatalf("result %+v does not match the change in state", r)
 	}
 	if r.Changed && r.Refused != Accepted {
 		t.Fatalf("refused and changed: %+v", r)
@@ -181,7 +181,7 @@ func epochsAndPrimaries(s *State) (epochs []uint64, primaries []string) {
 	return epochs, primaries
 }
 
-// checkPlaces: an epoch never goes back, and is of one process only.
+// checkEpochs verifies that shard epochs never decrease, and that each belongs to a single incarnation.
 func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 	now, have := epochsAndPrimaries(s)
 	for i := range epochs {
@@ -189,12 +189,12 @@ func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 			t.Fatalf("shard %d: epoch %d after %d", i, now[i], epochs[i])
 		}
 		if have[i] != primaries[i] && now[i] == epochs[i] {
-			t.Fatalf("shard %d has another owner under the same epoch", i)
+			t.Fatalf("shard %d changed primary within one epoch", i)
 		}
 	}
 }
 
-// founded returns a catalog with these members.
+// bootstrapped returns a catalog with the given members, and a function that applies entries to it.
 func bootstrapped(t *testing.T, shards int, letters ...string) (s *State, apply func(*Entry) Result) {
 	t.Helper()
 	s = New()
@@ -235,11 +235,11 @@ func TestTopology(t *testing.T) {
 		Leader:      1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3, ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v\nwant %+v", got, want)
+		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 	apply(NewMoveCommit(1, move))
 	if got.Assignments[1].Primary != 1 {
-		t.Error("a directory has changed")
+		t.Error("an existing topology was modified")
 	}
 }
 
@@ -248,7 +248,7 @@ func TestLimits(t *testing.T) {
 	refused := func(want Refusal, e *Entry) {
 		t.Helper()
 		if got := apply(e).Refused; got != want {
-			t.Errorf("%v, want %v", got, want)
+			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 	long := func(n int) string { return strings.Repeat("x", n) }
@@ -270,7 +270,7 @@ func TestLimits(t *testing.T) {
 	refused(Accepted, NewSettings(pairs...))
 	refused(TooManySettings, NewSettings("name0", "1", "one more", ""))
 	if v, _ := s.Setting("name0"); v != "" {
-		t.Error("half of an entry was taken")
+		t.Error("a refused entry was partly applied")
 	}
 	for i := range MaxScriptBytes / MaxScript {
 		body := make([]byte, MaxScript)
@@ -286,15 +286,15 @@ func TestLimits(t *testing.T) {
 	}
 	refused(TooManyMembers, NewJoin(testMember("d", 1, 9), nil, 0))
 	if b := s.Snapshot(); len(b) > MaxSnapshot {
-		t.Errorf("a snapshot of %d bytes", len(b))
+		t.Errorf("snapshot of %d bytes exceeds MaxSnapshot", len(b))
 	}
 	if err := New().Restore(make([]byte, MaxSnapshot+1)); err == nil {
-		t.Error("a snapshot that is too large was taken")
+		t.Error("an oversized snapshot was accepted")
 	}
 }
 
-// TestProcessesHaveNumbersOfTheirOwn, over starts, forgotten members and snapshots, until
-// all have been used.
+// TestIncarnationIDsAreUnique verifies that IDs are not reused across restarts, removals and snapshots until the
+// counter wraps around.
 func TestIncarnationIDsAreUnique(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	last := s.ByID(id("b")).IncarnationID
@@ -302,7 +302,7 @@ func TestIncarnationIDsAreUnique(t *testing.T) {
 		apply(rejoinEntry("b", n, 'b', nil, 0))
 		b := s.ByID(id("b"))
 		if b.IncarnationID != last+1 {
-			t.Fatalf("process %d after %d", b.IncarnationID, last)
+			t.Fatalf("incarnation ID %d follows %d", b.IncarnationID, last)
 		}
 		last = b.IncarnationID
 		if n%3 == 0 {
@@ -315,19 +315,19 @@ func TestIncarnationIDsAreUnique(t *testing.T) {
 	}
 	s.lastIncarnationID = topology.MaxIncarnationID
 	apply(rejoinEntry("b", 9, 'b', nil, 0))
-	if p := s.ByID(id("b")).IncarnationID; p != 2 { // 1 is a's
-		t.Errorf("process %d", p)
+	if p := s.ByID(id("b")).IncarnationID; p != 2 { // ID 1 is still in use by a.
+		t.Errorf("incarnation ID after wraparound is %d, want 2", p)
 	}
 }
 
-// again is how a member joins whose last process, the one before this, has ended.
+// rejoinEntry returns the join entry of a member whose previous incarnation is known to have ended.
 func rejoinEntry(letter string, incarnation, raftID uint64, keys []KeyCount, at int64) *Entry {
 	join := NewJoin(testMember(letter, incarnation, raftID), keys, at)
 	join.GetJoin().Ended = incarnation - 1
 	return join
 }
 
-// TestPastIncarnationsAreBounded: the eight latest are remembered.
+// TestPastIncarnationsAreBounded verifies that the eight most recent past incarnations are remembered.
 func TestPastIncarnationsAreBounded(t *testing.T) {
 	_, apply := bootstrapped(t, 1, "a")
 	for n := uint64(2); n < 12; n++ {
@@ -342,29 +342,29 @@ func TestPastIncarnationsAreBounded(t *testing.T) {
 	}
 }
 
-// TestRestoreRefusesWhatIsNoState, and is left as it was.
+// TestRestoreRejectsInvalidState verifies that an invalid snapshot is rejected and leaves the state unchanged.
 func TestRestoreRejectsInvalidState(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	apply(NewMoveBegin(0, 1, id("b")))
 	apply(NewSettings("a", "1", "b", "2"))
 	complete := s.Snapshot()
 	for name, corrupt := range map[string]func(e *troupev1.CatalogSnapshot){
-		"no owner":         func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
-		"owner too great":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
-		"no epoch":         func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
-		"moves home":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
-		"half a move":      func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
-		"a move to come":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
-		"two of a number":  func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
-		"number too great": func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1024 },
-		"two of an id":     func(e *troupev1.CatalogSnapshot) { e.Members[1].Id = e.Members[0].Id },
-		"two of a raft id": func(e *troupev1.CatalogSnapshot) { e.Members[1].RaftId = e.Members[0].RaftId },
-		"no members":       func(e *troupev1.CatalogSnapshot) { e.Members = nil },
-		"no shards":        func(e *troupev1.CatalogSnapshot) { e.Shards = nil },
-		"no cluster":       func(e *troupev1.CatalogSnapshot) { e.ClusterId = nil },
-		"unsorted":         func(e *troupev1.CatalogSnapshot) { e.Settings[0], e.Settings[1] = e.Settings[1], e.Settings[0] },
-		"from the future":  func(e *troupev1.CatalogSnapshot) { e.SettingsEpoch = 99 },
-		"applied nothing":  func(e *troupev1.CatalogSnapshot) { e.Applied = 1 },
+		"unknown primary":                func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
+		"primary out of range":           func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
+		"zero epoch":                     func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
+		"move to the primary":            func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
+		"move without an ID":             func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
+		"move ID in the future":          func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
+		"duplicate number":               func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
+		"number out of range":            func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1024 },
+		"duplicate node ID":              func(e *troupev1.CatalogSnapshot) { e.Members[1].Id = e.Members[0].Id },
+		"duplicate raft ID":              func(e *troupev1.CatalogSnapshot) { e.Members[1].RaftId = e.Members[0].RaftId },
+		"no members":                     func(e *troupev1.CatalogSnapshot) { e.Members = nil },
+		"no shards":                      func(e *troupev1.CatalogSnapshot) { e.Shards = nil },
+		"no cluster":                     func(e *troupev1.CatalogSnapshot) { e.ClusterId = nil },
+		"unsorted":                       func(e *troupev1.CatalogSnapshot) { e.Settings[0], e.Settings[1] = e.Settings[1], e.Settings[0] },
+		"settings epoch in the future":   func(e *troupev1.CatalogSnapshot) { e.SettingsEpoch = 99 },
+		"applied index behind the epoch": func(e *troupev1.CatalogSnapshot) { e.Applied = 1 },
 	} {
 		e, err := troupev1.DecodeCatalogSnapshot(complete)
 		if err != nil {
@@ -372,17 +372,17 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 		}
 		corrupt(e)
 		if err := s.Restore(e.Encode()); err == nil {
-			t.Errorf("%s: it was taken", name)
+			t.Errorf("%s: the snapshot was accepted", name)
 		}
 	}
 	if err := s.Restore([]byte{0xff}); err == nil {
-		t.Error("nonsense was taken")
+		t.Error("garbage was accepted")
 	}
 	if !bytes.Equal(s.Snapshot(), complete) {
-		t.Error("what was refused has changed the state")
+		t.Error("a rejected snapshot changed the state")
 	}
 	if err := New().Restore(New().Snapshot()); err != nil {
-		t.Errorf("the empty state: %v", err)
+		t.Errorf("restoring the empty state: %v", err)
 	}
 }
 
@@ -402,7 +402,7 @@ func TestMachineReportsResults(t *testing.T) {
 func TestEveryRefusalHasMessage(t *testing.T) {
 	for r := Accepted; r <= ReplicaRequired; r++ {
 		if refusals[r] == "" {
-			t.Errorf("refusal %d has none", r)
+			t.Errorf("refusal %d has no message", r)
 		}
 	}
 	if got := Refusal(200).Error(); got != "catalog: refused" {
@@ -410,7 +410,7 @@ func TestEveryRefusalHasMessage(t *testing.T) {
 	}
 }
 
-// FuzzApply: no bytes in the log harm the catalog.
+// FuzzApply verifies that no log entry can corrupt the catalog.
 func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
 		NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
@@ -437,14 +437,14 @@ func FuzzApply(f *testing.F) {
 				t.Fatal(err)
 			}
 			if New().Restore(data) == nil && len(data) > 0 {
-				return // whatever it is, it is whole
+				return // Restore has validated it.
 			}
 		}
 	})
 }
 
-// TestClaims: what a node was started with must be what the cluster has, as of the moment
-// at which it joins; the same process is not asked twice.
+// TestClaims verifies that a node's startup settings must match the cluster's at the time that it joins, and that each
+// incarnation is checked only once.
 func TestClaims(t *testing.T) {
 	s := New()
 	index := uint64(0)
@@ -457,11 +457,11 @@ func TestClaims(t *testing.T) {
 		return r.Refused
 	}
 	if r := apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "", "x")); r != Malformed || s.clusterID != "" {
-		t.Fatalf("a cluster with a setting of no name: %v", r)
+		t.Fatalf("bootstrap with an unnamed setting: %v", r)
 	}
 	apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "pass", "x"))
 	if v, _ := s.Setting("pass"); v != "x" || s.SettingsEpoch() != 1 {
-		t.Fatalf("the founder's setting is %q, of epoch %d", v, s.SettingsEpoch())
+		t.Fatalf("the initial setting is %q at epoch %d", v, s.SettingsEpoch())
 	}
 	for _, c := range []struct {
 		want        Refusal
@@ -475,14 +475,14 @@ func TestClaims(t *testing.T) {
 		{Accepted, "c", 1, nil},
 	} {
 		if r := apply(NewJoin(testMember(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r != c.want {
-			t.Errorf("%s with %v: %v, want %v", c.letter, c.claims, r, c.want)
+			t.Errorf("%s with %v: got %v, want %v", c.letter, c.claims, r, c.want)
 		}
 	}
 	apply(NewSettings("pass", "y"))
 	if r := apply(NewJoin(testMember("b", 1, 'b'), nil, 1, "pass", "x")); r != Accepted {
-		t.Errorf("a late copy of what was accepted: %v", r)
+		t.Errorf("delayed duplicate of an accepted join: %v", r)
 	}
 	if r := apply(NewJoin(testMember("b", 2, 'b'), nil, 1, "pass", "x")); r != SettingDiffers {
-		t.Errorf("another process, with what was right before: %v", r)
+		t.Errorf("new incarnation with an outdated setting: %v", r)
 	}
 }

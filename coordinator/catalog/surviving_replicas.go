@@ -8,12 +8,13 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
-// without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
+// With a replication factor of three or more, a node may replicate both a failed primary and the member that is
+// promoted in its place. Such a surviving replica already holds the promoted shards, so it can be promoted in turn
+// while the new primary's other replicas are still receiving a full sync.
 
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
-// shared returns the holders of a shard that heir takes over.
+// survivingReplicas returns the replicas of promoted that already hold shard p because they also replicated failed.
 func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incarnationSet) {
 	for i, c := range promoted.InSync {
 		if slices.Contains(failed.InSync[:], c) && p.ReplicatedOn(c.IncarnationID) {
@@ -23,9 +24,11 @@ func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incar
 	return all
 }
 
-// hold notes that a copy of the owner's log has these shards, and tells whether that is news.
+// addSurvivingReplica records that a replica of primary holds the given shards, and reports whether that changed
+// anything. The shards stay UnderReplicated until the primary proposes NewMarkReplicated, because an earlier surviving
+// replica may hold them only in its replica of the failed node, which it frees when the flag is cleared.
 func (s *State) addSurvivingReplica(primary *Member, replica topology.IncarnationID, present map[int]bool) (added bool) {
-	for i := range present { // the order has no effect
+	for i := range present { // Iteration order does not affect the result.
 		p := &s.shards[i]
 		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
 			p.SurvivingReplicas[free], added = replica, true
@@ -37,7 +40,8 @@ func (s *State) addSurvivingReplica(primary *Member, replica topology.Incarnatio
 	return added
 }
 
-// pruneHolders removes holders that are no copies any more, and those of shards that all copies have.
+// pruneSurvivingReplicas removes surviving replicas that are no longer in sync, and those of shards that are fully
+// replicated.
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -50,7 +54,7 @@ func (s *State) pruneSurvivingReplicas() {
 	}
 }
 
-// lacks returns how many shards of m are not in the copy that by has.
+// missingShards returns the number of m's shards that replica does not hold.
 func (s *State) missingShards(m, replica *Member) (count int) {
 	for i := range s.shards {
 		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(replica.IncarnationID) {
@@ -60,7 +64,8 @@ func (s *State) missingShards(m, replica *Member) (count int) {
 	return count
 }
 
-// drawbacks returns what speaks against by as the heir of m, the gravest first.
+// promotionCost ranks replica as a promotion candidate for m. Costs are compared lexicographically, and lower is
+// better.
 func (s *State) promotionCost(m, replica *Member) []int {
 	leaving, unshared, shared, ringDistance := 0, 0, 0, 0
 	if replica.Leaving {
@@ -81,13 +86,14 @@ func (s *State) promotionCost(m, replica *Member) []int {
 	return []int{s.missingShards(m, replica), leaving, unshared, ringDistance}
 }
 
-// distance tells how many members come before by as partners of m. The first one is to have the others as its own partners. If it has not
-// it has dropped them, as they have failed.
+// ringDistance returns the position of replica among m's replicas in ring order. It breaks ties between candidates that
+// share no replica with m: the first in the ring should be replicating to the others, so if it is not, it has probably
+// dropped them because they failed.
 func (s *State) ringDistance(m, replica *Member) int {
 	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), replica.Number), replica.Number)
 }
 
-// listed returns the members as a directory has them.
+// topologyMembers returns the members as they appear in a Topology.
 func (s *State) topologyMembers() []topology.Member {
 	members := make([]topology.Member, len(s.members))
 	for i := range s.members {
@@ -96,8 +102,8 @@ func (s *State) topologyMembers() []topology.Member {
 	return members
 }
 
-// lastHeir is State.Heir for a member that an operator gives up. Then a copy on a disk counts too, and after
-// that a stale replica.
+// lastResortCandidate is like PromotionCandidate, for a member that an operator removes. It falls back to a replica on
+// a restarted member's disk, and then to a stale replica.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen := s.stableCandidate(m, eligible)
 	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {

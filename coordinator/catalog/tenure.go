@@ -1,13 +1,13 @@
 package catalog
 
-// Reign tells a process that has not joined yet how long it has led the catalog.
+// LeaderTenure tracks how long a node that has not rejoined yet has been the catalog's leader.
 type LeaderTenure struct {
 	term  uint64
 	since int64
 }
 
-// OutlastsLeases is called while the process leads, in a term. It tells whether the process has led for so long that each lease has ended
-// which another leader has renewed.
+// OutlastsLeases reports whether this node has led in term for long enough that every lease granted by another leader
+// has expired. It must be called only while the node is the leader.
 func (r *LeaderTenure) OutlastsLeases(term uint64, now int64) bool {
 	if r.term != term {
 		r.term, r.since = term, now

@@ -13,9 +13,9 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the transcripts' outputs anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
 
-// id returns the identity that a letter stands for.
+// id returns the node ID that a letter stands for.
 func id(letter string) string { return strings.Repeat(letter, 40) }
 
 func testMember(letter string, incarnation, raft uint64) Member {
@@ -25,14 +25,14 @@ func testMember(letter string, incarnation, raft uint64) Member {
 	}}
 }
 
-// play carries a line of a transcript out.
+// transcript holds the state of one transcript while it runs.
 type transcript struct {
 	s     *State
 	index uint64
-	moves map[int]uint64 // the last that has begun, by shard
+	moves map[int]uint64 // the last move started, by shard
 }
 
-// args are the words after the command: letters of members, and name=value.
+// args holds a command's arguments: positional ones, such as member letters, and name=value pairs.
 type args struct {
 	positional []string
 	values     map[string]string
@@ -73,7 +73,7 @@ func (a args) arg(i int) string {
 	return a.positional[i]
 }
 
-// keys reads keys=shard:n,shard:n.
+// keys parses keys=shard:n,shard:n.
 func (a args) keys() (keys []KeyCount) {
 	for pair := range strings.SplitSeq(a.values["keys"], ",") {
 		var k KeyCount
@@ -84,7 +84,7 @@ func (a args) keys() (keys []KeyCount) {
 	return keys
 }
 
-// loads are a report of keys, as the leader has it.
+// loads returns the key counts as the leader's load reports.
 func (a args) loads(s *State) *Loads {
 	l := &Loads{}
 	for _, k := range a.keys() {
@@ -94,7 +94,7 @@ func (a args) loads(s *State) *Loads {
 	return l
 }
 
-// kept reads kept=shard:epoch,shard:m7, where 7 is a move.
+// storedShards parses kept=shard:epoch,shard:m7, where m7 means move 7.
 func (a args) storedShards() (stored []topology.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["kept"], ",") {
 		var k topology.StoredShard
@@ -181,10 +181,10 @@ func (p *transcript) entry(command string, a args) *Entry {
 	case "nothing":
 		return &Entry{}
 	}
-	panic("no command " + command)
+	panic("unknown command " + command)
 }
 
-// process returns the process that the second word names.
+// incarnationRef returns the incarnation that the second argument names.
 func (p *transcript) incarnationRef(a args) IncarnationRef {
 	replica := p.s.ByID(id(a.arg(1)))
 	return IncarnationRef{replica.ID, a.number("by", replica.Incarnation)}
@@ -193,9 +193,9 @@ func (p *transcript) incarnationRef(a args) IncarnationRef {
 func (p *transcript) run(line string) string {
 	command, a := parse(line)
 	switch command {
-	case "before": // a join
+	case "before": // the prerequisite of a join
 		v := View{At: int64(a.number("at", 0)), Loads: a.loads(p.s)}
-		if a.arg(1) == "silent" { // nobody was heard lately
+		if a.arg(1) == "silent" { // No member has sent a recent heartbeat.
 			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
 		}
 		e := p.s.Prerequisite(p.entry("join", a), v)
@@ -217,7 +217,7 @@ func (p *transcript) run(line string) string {
 			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.arg(0)))}}}
 			return err.Error() + "; " + p.apply(e)
 		}
-		if a.arg(1) == "late" { // the plan leaves a shard out
+		if a.arg(1) == "late" { // The plan omits a shard.
 			e.GetRemove().Primaries = e.GetRemove().Primaries[1:]
 		}
 		return p.apply(e)
@@ -230,7 +230,7 @@ func (p *transcript) apply(e *Entry) string {
 	e.Request = p.index
 	r := p.s.Apply(p.index, e.Encode())
 	if r.Request != p.index {
-		return "the request is lost"
+		return "the result has the wrong request ID"
 	}
 	if err := p.s.check(); err != nil {
 		return err.Error()
@@ -269,31 +269,31 @@ func show(s *State) string {
 		}
 		for _, c := range m.InSync {
 			if c != (topology.Replica{}) {
-				fmt.Fprintf(&b, "  copied by process %d of member %d\n", c.IncarnationID, c.Member)
+				fmt.Fprintf(&b, "  in-sync replica: incarnation %d of member %d\n", c.IncarnationID, c.Member)
 			}
 		}
 	}
 	for _, f := range s.previous {
-		fmt.Fprintf(&b, "process %d was member %d", f.IncarnationID, f.Member)
+		fmt.Fprintf(&b, "previous incarnation %d held by member %d", f.IncarnationID, f.Member)
 		if f.ResolvedAs != 0 {
-			fmt.Fprintf(&b, " as %d by the log of %d", f.ResolvedAs, f.SourceLog)
+			fmt.Fprintf(&b, " as %d from the log of %d", f.ResolvedAs, f.SourceLog)
 		}
 		b.WriteByte('\n')
 	}
 	for i := range s.Shards() {
 		p := s.Assignment(i)
-		fmt.Fprintf(&b, "shard %d owner %d epoch %d", i, p.Primary, p.Epoch)
+		fmt.Fprintf(&b, "shard %d primary %d epoch %d", i, p.Primary, p.Epoch)
 		if p.SinceEpoch != p.Epoch {
 			fmt.Fprintf(&b, " since %d", p.SinceEpoch)
 		}
 		if p.PromotedFrom != 0 {
-			fmt.Fprintf(&b, " taken from process %d", p.PromotedFrom)
+			fmt.Fprintf(&b, " promoted from incarnation %d", p.PromotedFrom)
 		}
 		if p.UnderReplicated {
 			b.WriteString(" bare")
 		}
 		if p.PreferredPrimary != 0 {
-			fmt.Fprintf(&b, " lent by %d", p.PreferredPrimary)
+			fmt.Fprintf(&b, " preferred primary %d", p.PreferredPrimary)
 		}
 		if p.MoveTarget != 0 {
 			fmt.Fprintf(&b, " to %d move %d", p.MoveTarget, p.MoveID)
@@ -308,7 +308,7 @@ func show(s *State) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// TestTranscripts runs testdata/*.txt: a command, "----", what it answers.
+// TestTranscripts runs testdata/*.txt. Each block is a command, a "----" line and the expected output.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

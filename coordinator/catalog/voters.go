@@ -16,10 +16,15 @@ func (r *Raft) peer(id uint64) *Peer {
 	return nil
 }
 
-// voters returns the next step towards the wanted configuration, one at a time: missing members become
-// learners, even those that are down, as a node needs the catalog to send its first heartbeat; voters that are no members any more are removed, as they can never vote again; a wanted member
-// becomes a voter once it has caught up; and only then another one stops being a voter. So there is at most one
-// voter too many, and a member that is down is replaced before it loses its vote.
+// nextConfChange returns the next single step toward the desired Raft configuration, in this order:
+//
+//  1. Add missing members as learners, even those marked down, because a node needs the catalog to send its first
+//     heartbeat.
+//  2. Remove voters that are no longer members, because they can never vote again.
+//  3. Promote a desired voter once it has caught up.
+//  4. Demote a voter that is no longer desired.
+//
+// There is thus at most one extra voter, and a voter that is down is replaced before it is demoted.
 func (c *Controller) nextConfChange(s *State, v View) Action {
 	if v.Raft.Pending {
 		return nil
@@ -46,8 +51,8 @@ func (c *Controller) nextConfChange(s *State, v View) Action {
 	return c.demoteUnwanted(s, v, wanted)
 }
 
-// dismiss removes the vote of a voter that is not wanted, dead ones first and then those that leave, or removes
-// a peer that is no member.
+// demoteUnwanted demotes an unwanted voter, starting with dead and then leaving ones, or removes a peer that is no
+// longer a member. If the unwanted voter is the leader, it transfers leadership instead.
 func (c *Controller) demoteUnwanted(s *State, v View, wanted []uint64) Action {
 	peers := slices.Clone(v.Raft.Peers)
 	slices.SortFunc(peers, func(a, b Peer) int {
@@ -71,8 +76,8 @@ func (c *Controller) demoteUnwanted(s *State, v View, wanted []uint64) Action {
 	return nil
 }
 
-// worth orders the peers that may lose their vote, the lowest first. A member that leaves may end as soon as it
-// has no vote, so until then no other loses its own.
+// demotionRank orders peers for demotion, lowest first. A leaving member precedes healthy ones, because it can shut
+// down only after it has been demoted.
 func (c *Controller) demotionRank(s *State, v View, p Peer) int {
 	switch m := s.ByRaftID(p.ID); {
 	case !countsForQuorum(s, v, p):
@@ -85,7 +90,7 @@ func (c *Controller) demotionRank(s *State, v View, p Peer) int {
 	return 3
 }
 
-// heir returns a voter that can replace the leader.
+// nextLeader returns the Raft ID of a voter that can replace the leader, or 0.
 func (c *Controller) nextLeader(s *State, v View, wanted []uint64) uint64 {
 	for _, id := range wanted {
 		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && countsForQuorum(s, v, *p) && isCaughtUp(v, p) && !s.ByRaftID(id).Restarting {
@@ -95,19 +100,19 @@ func (c *Controller) nextLeader(s *State, v View, wanted []uint64) uint64 {
 	return 0
 }
 
-// votes tells whether a peer can be counted on for a quorum.
+// countsForQuorum reports whether a peer can be relied on for a quorum.
 func countsForQuorum(s *State, v View, p Peer) bool {
 	m := s.ByRaftID(p.ID)
 	return m != nil && m.State != topology.Down && (p.Active || p.ID == v.Raft.Self)
 }
 
-// ready tells whether a peer has all committed entries, or nearly all.
+// isCaughtUp reports whether a peer has all or nearly all committed entries.
 func isCaughtUp(v View, p *Peer) bool {
-	return p.ID == v.Raft.Self || p.Active && p.Match > 0 && p.Match+maxLearnerLag >= v.Raft.Commit // 0: it has never answered
+	// Match is 0 until the peer has responded.
+	return p.ID == v.Raft.Self || p.Active && p.Match > 0 && p.Match+maxLearnerLag >= v.Raft.Commit
 }
 
-// quorate tells whether the voters that can be counted on are still a quorum after add becomes one, or remove
-// stops being one.
+// keepsQuorum reports whether the reliable voters would still form a quorum after promoting add or demoting remove.
 func (c *Controller) keepsQuorum(s *State, v View, add, remove uint64) bool {
 	voters, live := 0, 0
 	for _, p := range v.Raft.Peers {
@@ -122,15 +127,15 @@ func (c *Controller) keepsQuorum(s *State, v View, add, remove uint64) bool {
 	return live > voters/2
 }
 
-// candidate is a member that may vote.
+// voterCandidate is a member that is or could become a voter.
 type voterCandidate struct {
 	member *Member
 	voter  bool
 	leader bool
-	dead   bool // keeps its vote only if no other can have it
+	dead   bool // remains a voter only if there is no replacement
 }
 
-// candidates returns the members that vote or could.
+// voterCandidates returns the members that are voters or are ready to become voters.
 func (c *Controller) voterCandidates(s *State, v View) (all []voterCandidate) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -149,8 +154,9 @@ func (c *Controller) voterCandidates(s *State, v View) (all []voterCandidate) {
 	return all
 }
 
-// wanted returns the raft ids of the members that are to vote: one, three or five of those that stay, up or
-// not, spread over zones. Among equals it prefers present voters. If no member stays, the voters remain.
+// desiredVoters returns the Raft IDs of the members that should be voters: one, three or five members that are not
+// leaving, whether up or down, spread across zones. Current voters win ties. If every member is leaving, the current
+// voters remain.
 func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 	members := 0
 	for i := range s.members {
@@ -158,15 +164,15 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 			members++
 		}
 	}
-	size := min(MaxVoters, (members+1)/2*2-1) // the odd number below or at members
+	size := min(MaxVoters, (members+1)/2*2-1) // the largest odd number that does not exceed members
 	all := c.voterCandidates(s, v)
 	for i := range all {
 		all[i].dead = all[i].dead || size == 1 && all[i].member.Restarting
 	}
 	chosen := spreadOverZones(all, size)
 	if len(chosen)%2 == 0 {
-		// Some are not in the group yet. An even number of voters tolerates no more failures than one less; but
-		// no member loses its vote for that.
+		// Some members are not ready to vote yet. An even number of voters tolerates no more failures than one fewer
+		// would, so skip a promotion, but do not demote a current voter for that reason.
 		for i, k := range slices.Backward(chosen) {
 			if !k.voter {
 				chosen = slices.Delete(chosen, i, i+1)
@@ -188,9 +194,9 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 	return ids
 }
 
-// spread chooses size of the candidates, those that are not dead first, each time from the zone with the fewest
-// chosen ones. A witness, which is there for that, comes before others of its zone; but not if there is one vote, as the others
-// are of use without it.
+// spreadOverZones chooses size candidates, preferring live ones and then the zone with the fewest chosen so far. Within
+// a zone it prefers a witness, because voting is its purpose. If there is only one voter it avoids witnesses, so that
+// the data nodes do not depend on one.
 func spreadOverZones(all []voterCandidate, size int) (chosen []voterCandidate) {
 	zones := map[string]int{}
 	witness := func(k voterCandidate) int {

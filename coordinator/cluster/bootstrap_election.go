@@ -14,26 +14,26 @@ import (
 )
 
 const (
-	// promiseFor is how long a node's promise lasts to let only one other found the cluster.
+	// voteDuration is how long a node's bootstrap vote prevents it from voting for another node.
 	voteDuration = 3 * time.Second
-	// electFor is how long after it began to ask a node may found the cluster. The difference to promiseFor is for
-	// wrong clocks, and for processes that were suspended.
+	// electionTimeout is how long after requesting votes a node may still bootstrap. The margin below voteDuration
+	// allows for clock error and paused processes.
 	electionTimeout = time.Second
 )
 
-// errPromised: another node may found the cluster, or has.
-var errAlreadyVoted = errors.New("another node is to found the cluster")
+// errAlreadyVoted means that another node may bootstrap the cluster, or already has.
+var errAlreadyVoted = errors.New("another node is bootstrapping the cluster")
 
-// election decides which node founds a cluster when a number of nodes is expected. Nodes may not all see the same
-// others. So a node that wants to found asks all that it sees, and each promises that to one node at a time.
+// bootstrapElection chooses the node that bootstraps a cluster with --bootstrap-expect. Nodes may see different sets of
+// peers, so a candidate requests a vote from every node that it sees, and each node votes for one candidate at a time.
 type bootstrapElection struct {
 	mu       sync.Mutex
-	votedFor string // identity of the node that may found
+	votedFor string // node ID
 	until    time.Time
-	won      bool // this node founds
+	won      bool // this node won the election
 }
 
-// promise lets a node found the cluster, for promiseFor.
+// vote grants this node's vote to the node with the given ID for voteDuration.
 func (e *bootstrapElection) vote(id string, now time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -44,7 +44,7 @@ func (e *bootstrapElection) vote(id string, now time.Time) error {
 	return nil
 }
 
-// elected answers a node that wants to found the cluster.
+// handleBootstrapVote responds to a vote request from a node that wants to bootstrap the cluster.
 func (c *Cluster) handleBootstrapVote(_ context.Context, from transport.From, _ []byte) ([]byte, error) {
 	if c.clusterID() != "" {
 		return nil, errAlreadyVoted
@@ -52,7 +52,8 @@ func (c *Cluster) handleBootstrapVote(_ context.Context, from transport.From, _ 
 	return nil, c.election.vote(from.ID, time.Now())
 }
 
-// elect tells whether this node founds the cluster: all nodes that it sees agree.
+// runBootstrapElection requests votes from all visible nodes, and reports whether all of them voted for this node in
+// time.
 func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
 	began := time.Now()
 	ctx, cancel := context.WithDeadline(ctx, began.Add(electionTimeout))
@@ -67,7 +68,7 @@ func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
 		addr := net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort))
 		if _, err := c.transport.Request(ctx, addr, kindElect, nil); err != nil {
 			c.election.withdraw()
-			select { // a random time, so that two nodes do not try in step
+			select { // Wait a random time, so that two candidates do not retry in lockstep.
 			case <-ctx.Done():
 			case <-time.After(rand.N(4 * pollInterval)):
 			}
@@ -83,7 +84,7 @@ func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
 	return true
 }
 
-// withdraw ends the promise to this node itself.
+// withdraw cancels this node's vote for itself.
 func (e *bootstrapElection) withdraw() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -17,16 +17,16 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus/runner"
 )
 
-// Cluster is this node as a member of its cluster.
+// Cluster represents this node's membership in a cluster.
 type Cluster struct {
 	opts         Options
 	id           identity
 	incarnation  uint64
 	nodeDir      *nodeDir
-	previousKeys []catalog.KeyCount // what the last process had, as far as this node knows
+	previousKeys []catalog.KeyCount // the key counts that the previous incarnation recorded
 	previous     previousRun
 	store        *store
-	raftRunner   atomic.Pointer[runner.Runner] // nil: there is none yet
+	raftRunner   atomic.Pointer[runner.Runner] // nil until Raft is started
 	transport    *transport.Transport
 	membership   *membership.Membership
 
@@ -36,30 +36,30 @@ type Cluster struct {
 	hooks              atomic.Pointer[Hooks]
 	heartbeats         chan pendingHeartbeat
 	rejoinNeeded       chan struct{}
-	rebalanceRequested atomic.Bool // somebody has asked to rebalance at once
-	// leaving: the node must not join again by itself.
+	rebalanceRequested atomic.Bool // an immediate rebalance has been requested
+	// leaving prevents the node from rejoining automatically.
 	leaving atomic.Bool
-	// joining is the identity of the cluster that this node is becoming a member of.
+	// joining is the ID of the cluster that this node is trying to join.
 	joining atomic.Pointer[string]
 
 	nodes        addressBook
-	joinAttempts *joinAttempts // to other members, after a restart
+	joinAttempts *joinAttempts // attempts to contact the other members after a restart
 	election     bootstrapElection
-	// recovering is held while this node joins a cluster that was recovered.
+	// recovering is held while this node recovers the cluster or joins a recovered one.
 	recovering sync.Mutex
 
 	reports reports
 
 	leaseMu          sync.Mutex
 	lease            catalog.Lease
-	lastHeartbeatSeq uint64       // the newest heartbeat
-	heartbeatTicker  *time.Ticker // to the next one
+	lastHeartbeatSeq uint64
+	heartbeatTicker  *time.Ticker
 	firstLeaseOnce   sync.Once
 	firstLease       chan struct{}
 }
 
-// Start makes the node a member. It returns once the node is one, and has a lease. While there is nobody to
-// join, it waits until ctx ends.
+// Start joins or bootstraps a cluster, and returns once the node is a member and holds a lease. If there is no node to
+// join, it waits until ctx is done.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -76,14 +76,14 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		if taken := (*nameTakenError)(nil); errors.As(context.Cause(ctx), &taken) {
 			err = taken
 		}
-		cancel(nil) // Stop waits for watchName
+		cancel(nil) // Stop waits for watchName.
 		c.Stop()
 		return nil, err
 	}
 	return c, nil
 }
 
-// start is Start; end ends ctx.
+// start implements Start. cancel cancels ctx.
 func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) error {
 	var err error
 	if c.id, c.nodeDir, err = openNodeDir(&c.opts); err != nil {
@@ -111,7 +111,8 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) err
 	}
 	c.registerHandlers()
 	c.done.Go(func() { c.watchName(ctx, cancel) })
-	c.done.Go(c.leaderLoop) // of several nodes that come back together one has to judge the others' last processes
+	// If all nodes restart together, one must lead before it has rejoined, to mark the previous incarnations down.
+	c.done.Go(c.leaderLoop)
 	discoveryCtx, stopDiscovery := context.WithCancel(c.ctx)
 	defer stopDiscovery()
 	if err := c.joinOrBootstrap(ctx, discoveryCtx); err != nil {
@@ -119,7 +120,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) err
 	}
 	origin, _ := c.store.origin()
 	if err := c.membership.SetClusterID(origin); err != nil {
-		return fmt.Errorf("tell others of the cluster: %w", err)
+		return fmt.Errorf("advertise cluster ID: %w", err)
 	}
 	c.membership.SetKnownAddrs(c.memberAddrs)
 	c.done.Go(c.heartbeatLoop)
@@ -129,8 +130,8 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) err
 	return c.awaitLease(ctx)
 }
 
-// resume starts the replica of an existing log, and returns when that has applied what the log knows to be
-// committed. It gives up a log without a cluster: the node ended before it was a member.
+// resumeLog starts Raft on an existing log, and returns once the entries known to be committed have been applied. It
+// discards a log that contains no cluster, which means that the node stopped before it became a member.
 func (c *Cluster) resumeLog(ctx context.Context) error {
 	if len(c.nodeDir.log.Groups()) == 0 {
 		return nil
@@ -143,19 +144,19 @@ func (c *Cluster) resumeLog(ctx context.Context) error {
 	for st := r.Status(); st.Applied < commit || isSoleVoter(&st) && !st.Settled; st = r.Status() {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("read the node's log: %w", ctx.Err())
+			return fmt.Errorf("replay catalog log: %w", ctx.Err())
 		case <-r.Done():
-			return fmt.Errorf("the catalog's log in --dir %s: %w", c.opts.Dir, r.Err())
+			return fmt.Errorf("catalog log in --dir %s: %w", c.opts.Dir, r.Err())
 		case <-time.After(fastPollInterval):
 		}
 	}
 	id, name := c.store.cluster()
 	if id != "" && name != c.opts.Cluster {
-		return fmt.Errorf("--dir %s is of a node of cluster %q: give --cluster %[2]s, or another --dir for cluster %q",
+		return fmt.Errorf("--dir %s belongs to cluster %q: use --cluster %[2]s, or a different --dir for cluster %q",
 			c.opts.Dir, name, c.opts.Cluster)
 	}
 	if id != "" && c.opts.Isolated && len(c.Topology().Members) > 1 {
-		return fmt.Errorf("--dir %s belongs to a cluster of several nodes: leave out --isolated, or give another --dir", c.opts.Dir)
+		return fmt.Errorf("--dir %s belongs to a multi-node cluster: remove --isolated, or use a different --dir", c.opts.Dir)
 	}
 	if id != "" {
 		return nil
@@ -163,12 +164,13 @@ func (c *Cluster) resumeLog(ctx context.Context) error {
 	return c.discardLog()
 }
 
-// alone tells whether the replica is the only voter. Then its whole log is committed once it leads.
+// isSoleVoter reports whether this node is the only voter, in which case its whole log commits as soon as it becomes
+// leader.
 func isSoleVoter(st *consensus.Status) bool {
 	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
 }
 
-// resumeEvery is how often resume checks how far the log is read.
+// fastPollInterval is the polling interval for short waits, such as for the log to be replayed.
 const fastPollInterval = 5 * time.Millisecond
 
 func (c *Cluster) startRaft(bootstrap bool) error {
@@ -184,17 +186,18 @@ func (c *Cluster) startRaft(bootstrap bool) error {
 		Observe: c.store.setStatus,
 	})
 	if err != nil {
-		return fmt.Errorf("start the catalog: %w", err)
+		return fmt.Errorf("start catalog: %w", err)
 	}
 	c.store.initStatus(r.Status())
 	c.raftRunner.Store(r)
 	return nil
 }
 
-// raft returns the node's replica, nil before there is one.
+// raft returns the node's Raft runner, or nil if it has not been started.
 func (c *Cluster) raft() *runner.Runner { return c.raftRunner.Load() }
 
-// raftAfter returns the node's replica after r has ended: another one if the cluster is being recovered.
+// currentRaft returns the node's Raft runner after r has stopped. It waits for any recovery in progress, which replaces
+// the runner. If nothing replaced r, it returns r.
 func (c *Cluster) currentRaft(r *runner.Runner) *runner.Runner {
 	c.recovering.Lock()
 	defer c.recovering.Unlock()
@@ -204,7 +207,7 @@ func (c *Cluster) currentRaft(r *runner.Runner) *runner.Runner {
 	return r
 }
 
-// hasLease tells whether this node may serve.
+// hasLease reports whether this node may serve.
 func (c *Cluster) hasLease() bool {
 	c.leaseMu.Lock()
 	defer c.leaseMu.Unlock()
@@ -218,10 +221,10 @@ func (c *Cluster) awaitLease(ctx context.Context) error {
 		case <-c.firstLease:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the catalog's leader: %w", ctx.Err())
+			return fmt.Errorf("wait for catalog leader: %w", ctx.Err())
 		case <-r.Done():
 			if c.currentRaft(r) == r {
-				return fmt.Errorf("the catalog has stopped: %w", r.Err())
+				return fmt.Errorf("catalog stopped: %w", r.Err())
 			}
 		case <-time.After(pollInterval):
 			c.reportProgress(c.quorumProgress())
@@ -229,7 +232,7 @@ func (c *Cluster) awaitLease(ctx context.Context) error {
 	}
 }
 
-// now is the node's time for leases, in milliseconds.
+// now returns the time on the lease clock, in milliseconds.
 func (c *Cluster) now() int64 { return clock.Now().Milliseconds() }
 
 func (c *Cluster) clusterID() (id string) {
@@ -245,7 +248,7 @@ func (c *Cluster) epoch() (epoch uint64) {
 	return epoch
 }
 
-// me describes this node, for its entry into the catalog.
+// selfMember returns this node's description for a bootstrap or join entry.
 func (c *Cluster) selfMember() catalog.Member {
 	capabilities := topology.Capabilities{Commands: c.opts.Commands, Witness: c.opts.Witness}
 	if c.opts.Disk != nil {
@@ -258,7 +261,7 @@ func (c *Cluster) selfMember() catalog.Member {
 	}}
 }
 
-// Directory returns the catalog as this node knows it, with the present leader and voters.
+// Topology returns this node's view of the catalog, including the current leader and voters.
 func (c *Cluster) Topology() *topology.Topology { return c.store.topology() }
 
 // Name returns the node's name.
@@ -269,16 +272,16 @@ func (c *Cluster) Ports() (gossip, actor int) {
 	return c.membership.Self().GossipPort, c.transport.Port()
 }
 
-// TurnedAway counts what the ports for gossip and control messages have refused.
+// RejectionStats counts the traffic that the gossip and control ports have rejected.
 type RejectionStats struct {
-	GossipInput  uint64 // malformed packets and streams of gossip
-	GossipNodes  uint64 // attempts of nodes that do not belong here
-	Control      uint64 // connections, frames and messages of control
-	ControlLost  uint64 // control messages lost at this node
-	ControlPanic uint64 // panics of handlers of control messages
+	GossipInput  uint64 // invalid gossip packets and connections
+	GossipNodes  uint64 // join attempts by nodes that do not belong to this cluster
+	Control      uint64 // refused control connections, frames and messages
+	ControlLost  uint64 // control messages that this node dropped
+	ControlPanic uint64 // panics in control message handlers
 }
 
-// TurnedAway returns what was refused since the start.
+// RejectionStats returns the counts of rejected traffic since Start.
 func (c *Cluster) RejectionStats() RejectionStats {
 	gossip := c.membership.Stats()
 	return RejectionStats{
@@ -287,7 +290,7 @@ func (c *Cluster) RejectionStats() RejectionStats {
 	}
 }
 
-// Stop ends the node's membership in this process. For the others it has crashed, unless it has left before.
+// Stop shuts down this node's cluster services. Unless the node has left first, the other members see it as crashed.
 func (c *Cluster) Stop() {
 	c.cancel()
 	var errs []error
@@ -305,6 +308,6 @@ func (c *Cluster) Stop() {
 		errs = append(errs, c.nodeDir.close())
 	}
 	if err := errors.Join(errs...); err != nil {
-		c.opts.Logger.Warn("the node's part in the cluster has not ended well", "error", err)
+		c.opts.Logger.Warn("cluster shutdown failed", "error", err)
 	}
 }

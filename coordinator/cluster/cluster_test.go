@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// TestLeaderDies: another one leads, the others go on, and the dead one is down.
+// TestLeaderDies verifies that a new leader is elected, the other nodes keep serving and the old leader is marked down.
 func TestLeaderDies(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -20,8 +20,8 @@ func TestLeaderDies(t *testing.T) {
 	dead := g.leader()
 	number := dead.Topology().Self
 	dead.stop()
-	// An election takes less than a lease, so nobody else has to stop serving; on a
-	// busy machine it may take longer.
+	// An election normally takes less than a lease, so no other node has to stop serving, but it may take longer on a
+	// busy machine.
 	g.waitAll("a new leader", func(n *node) bool {
 		d := n.Topology()
 		return d.Leader != 0 && d.Leader != number && d.Member(number).State == topology.Down
@@ -32,11 +32,11 @@ func TestLeaderDies(t *testing.T) {
 		defer n.mu.Unlock()
 		return n.suspected[number]
 	})
-	g.waitAll("words", func(n *node) bool { return n.log.contains("a node is down") })
+	g.waitAll("words", func(n *node) bool { return n.log.contains("node down") })
 }
 
-// TestBeatsTogether: a leader makes sure that it is once for all heartbeats that have
-// come together.
+// TestHeartbeatsAreBatched verifies that the leader confirms its leadership once for all heartbeats that arrive
+// together.
 func TestHeartbeatsAreBatched(t *testing.T) {
 	t.Parallel()
 	n := newGroup(t).bootstrap()
@@ -50,11 +50,11 @@ func TestHeartbeatsAreBatched(t *testing.T) {
 	<-l.batchDue
 	l.confirm()
 	if r := <-l.confirmed; r.err != nil || len(r.heartbeats) != 3 {
-		t.Errorf("%d heartbeats of 3 were confirmed together: %v", len(r.heartbeats), r.err)
+		t.Errorf("%d of 3 heartbeats were confirmed together: %v", len(r.heartbeats), r.err)
 	}
 }
 
-// TestNoQuorum: without most of the voters nobody's lease goes on.
+// TestNoQuorum verifies that no lease is renewed without a majority of voters.
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -62,25 +62,25 @@ func TestNoQuorum(t *testing.T) {
 	last := g.nodes[2]
 	g.nodes[0].stop()
 	g.nodes[1].stop()
-	g.wait("the end of the lease", func() bool { return !last.serves() })
-	// What is acknowledged no more cannot come back by itself.
+	g.wait("the lease to expire", func() bool { return !last.serves() })
+	// The lease must not be extended while there is no quorum.
 	until := last.lease()
 	ctx, cancel := context.WithTimeout(testContext(t), time.Second)
 	defer cancel()
 	if err := last.SetSettings(ctx, "a", "b"); err == nil {
-		t.Error("a setting was set without a quorum")
+		t.Error("a setting was changed without a quorum")
 	}
 	if last.lease() != until {
 		t.Error("the lease was extended without a leader")
 	}
 	r, complete := last.Report(testContext(t))
 	if complete || len(r.Heartbeats) > 0 {
-		t.Errorf("a report without a leader: %+v", r)
+		t.Errorf("got a leader's report without a leader: %+v", r)
 	}
 }
 
-// TestCutOff: a node that the others do not hear loses its lease and is down; when
-// they hear it again it is up, with no help.
+// TestPartition verifies that a partitioned node loses its lease and is marked down, and recovers by itself when the
+// partition heals.
 func TestPartition(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 4)
@@ -91,20 +91,20 @@ func TestPartition(t *testing.T) {
 	}
 	number := cut.Topology().Self
 	g.partition(cut, true)
-	g.wait("the end of the lease", func() bool { return !cut.serves() })
+	g.wait("the lease to expire", func() bool { return !cut.serves() })
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == cut })
 	for _, n := range others {
 		g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 	}
 	if cut.serves() {
-		t.Error("it serves while others take it for down")
+		t.Error("the node is serving while marked down")
 	}
 	g.partition(cut, false)
 	g.waitAll("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
 	g.waitAll("a lease", (*node).serves)
 }
 
-// TestSettingsReachAll: whoever sets them, all at once.
+// TestSettingsReachAllNodes verifies that concurrent changes from every node reach all nodes.
 func TestSettingsReachAllNodes(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -126,29 +126,29 @@ func TestSettingsReachAllNodes(t *testing.T) {
 		return len(n.settings) == 31
 	})
 	who := g.nodes[0].settings["who"]
-	g.waitAll("the same", func(n *node) bool {
+	g.waitAll("identical settings", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.settings["who"] == who
 	})
 	late := g.start(g.joiner())
 	if len(late.settings) != 31 {
-		t.Errorf("a node that joins has %v", late.settings)
+		t.Errorf("a newly joined node has settings %v", late.settings)
 	}
 	for _, n := range g.up() {
 		n.mu.Lock()
 		if !slices.IsSorted(n.epochs) || len(slices.Compact(slices.Clone(n.epochs))) != len(n.epochs) {
-			t.Errorf("directories do not get newer and newer: %v", n.epochs)
+			t.Errorf("topology epochs are not strictly increasing: %v", n.epochs)
 		}
 		n.mu.Unlock()
 	}
 	long := make([]byte, catalog.MaxEntry)
 	if err := late.SetSettings(testContext(t), "long", string(long)); err != catalog.TooLarge {
-		t.Errorf("an entry that is too large: %v", err)
+		t.Errorf("oversized entry: %v", err)
 	}
 }
 
-// TestReport: any node tells what members say of themselves.
+// TestReport verifies that any node can return the members' heartbeat reports.
 func TestReport(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -173,12 +173,12 @@ func TestReport(t *testing.T) {
 			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 && r.Moves[0].KeysLeft == 3
 	})
 	if err := to.Move(testContext(t), 99, to.Topology().Self); err != catalog.UnknownShard {
-		t.Errorf("a shard that there is not: %v", err)
+		t.Errorf("moving an unknown shard: %v", err)
 	}
 	if err := g.nodes[2].EndMove(testContext(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
-	g.waitAll("the new owner", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
+	g.waitAll("the new primary", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
 	if _, err := g.nodes[2].Rebalance(testContext(t)); err != nil {
 		t.Error(err)
 	}

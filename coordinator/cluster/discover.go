@@ -14,23 +14,22 @@ import (
 )
 
 const (
-	// waitEvery is how often a node checks for what it waits for.
+	// pollInterval is how often a waiting node rechecks its condition.
 	pollInterval = 100 * time.Millisecond
-	// callEvery is the time between two rounds of calls. It doubles each time, up to maxCallEvery.
+	// The delay between rounds of join attempts doubles from minJoinBackoff to maxJoinBackoff.
 	minJoinBackoff, maxJoinBackoff = 200 * time.Millisecond, 3 * time.Second
 )
 
-// meet finds other nodes, and tells whether this one is to found the cluster. A node that was a member before looks for
-// the others in the background, until that ctx ends.
+// discover finds other nodes, and reports whether this node should bootstrap the cluster. A node that is already a
+// member searches in the background instead, until the background context is done.
 func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err error) {
 	if c.clusterID() != "" {
 		c.rediscover(background)
 		if err := c.joinAttempts.awaitFirstRound(ctx); len(c.opts.Join) > 0 && allRefused(err) {
-			if errors.Is(err, auth.ErrMismatch) { // The directory may well be the right one.
+			if errors.Is(err, auth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)
 			}
-			return false, fmt.Errorf("--dir %s is of a node of another cluster than that at --join: give this node another --dir, or leave "+
-				"--join out (%w)", c.opts.Dir, oneLineError(err))
+			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)", c.opts.Dir, oneLineError(err))
 		}
 		return false, nil
 	}
@@ -42,7 +41,7 @@ func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err
 		err       error
 	}
 	ended := make(chan outcome, 1)
-	go func() { // not waited for: it may be in a call, which Stop does not cut short
+	go func() { // Stop does not wait for this goroutine, because a join attempt cannot be interrupted.
 		_, bootstrap, err := c.membership.Discover(ctx)
 		ended <- outcome{bootstrap, err}
 	}()
@@ -50,11 +49,11 @@ func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err
 		select {
 		case o := <-ended:
 			if o.err != nil {
-				return false, fmt.Errorf("look for other nodes on this machine: %w", o.err)
+				return false, fmt.Errorf("discover local nodes: %w", o.err)
 			}
 			return o.bootstrap, nil
 		case <-ctx.Done():
-			return false, fmt.Errorf("look for other nodes on this machine: %w", ctx.Err())
+			return false, fmt.Errorf("discover local nodes: %w", ctx.Err())
 		case <-time.After(pollInterval):
 			c.reportProgress(c.discoveryProgress())
 		}
@@ -67,29 +66,29 @@ func (c *Cluster) discoveryProgress() string {
 	if len(others) == 0 {
 		return "looking for other nodes on this machine"
 	}
-	return "waiting for one of " + strings.Join(others, ", ") + " to found the cluster"
+	return "waiting for one of " + strings.Join(others, ", ") + " to bootstrap the cluster"
 }
 
-// remeet looks for the other members after a restart, until this node is one again: at their addresses in the
-// catalog, and on this machine, where they may have other ports.
+// rediscover searches for the other members after a restart, until this node has rejoined. It tries their addresses in
+// the catalog, and also scans this machine, where their ports may have changed.
 func (c *Cluster) rediscover(ctx context.Context) {
 	c.joinAttempts = c.startJoinAttempts(ctx, slices.Concat(c.memberAddrs(), c.opts.Join))
 	if len(c.opts.Join) == 0 {
-		go func() { _, _, _ = c.membership.Discover(ctx) }() // it joins what it finds
+		go func() { _, _, _ = c.membership.Discover(ctx) }() // Discover joins the nodes that it finds.
 	}
 }
 
-// calls are attempts to join nodes at some addresses.
+// joinAttempts tracks repeated attempts to join the nodes at a set of addresses.
 type joinAttempts struct {
 	firstRoundDone chan struct{} // closed after the first round
 	mu             sync.Mutex
-	lastErr        error // why the last round has reached no node, nil: it has reached one
+	lastErr        error // nil if the last round reached a node
 }
 
-// firstCall is how long a node that was a member waits to hear that it was called to another cluster.
+// firstRoundTimeout is how long a restarted member waits to find out whether --join points to a different cluster.
 const firstRoundTimeout = time.Second
 
-// first returns the error of the first round, nil if that takes long.
+// awaitFirstRound returns the error from the first round of attempts, or nil if the round takes too long.
 func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
 	select {
 	case <-k.firstRoundDone:
@@ -100,8 +99,8 @@ func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
 	return nil
 }
 
-// call joins nodes at the addresses. It tries again until this node sees a cluster, or ctx ends. Stop does not
-// wait for it, as it cannot interrupt a call.
+// startJoinAttempts tries in the background to join the nodes at addrs. Until ctx is done, it retries whenever this
+// node sees no cluster. Stop does not wait for it, because an attempt cannot be interrupted.
 func (c *Cluster) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
 	k := &joinAttempts{firstRoundDone: make(chan struct{})}
 	if len(addrs) == 0 {
@@ -135,8 +134,8 @@ func (k *joinAttempts) err() error {
 	return k.lastErr
 }
 
-// meetAt joins nodes at the addresses that were given, until one of them knows a
-// cluster, or as many are there as are to found one.
+// discoverViaSeeds contacts the --join addresses until one of the nodes knows a cluster, or until enough nodes are
+// present and this one is elected to bootstrap.
 func (c *Cluster) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -151,7 +150,7 @@ func (c *Cluster) discoverViaSeeds(ctx context.Context) (bootstrap bool, err err
 				return true, nil
 			}
 		case len(alive) < 2 && allRefused(joinErr):
-			return false, fmt.Errorf("no node to join takes this one: %w", oneLineError(joinErr))
+			return false, fmt.Errorf("every node in --join refused this node: %w", oneLineError(joinErr))
 		default:
 			c.reportProgress(c.seedProgress(alive, joinErr))
 		}
@@ -163,7 +162,7 @@ func (c *Cluster) discoverViaSeeds(ctx context.Context) (bootstrap bool, err err
 	}
 }
 
-// refused tells whether all nodes that were called have refused this one, for reasons that will not pass.
+// allRefused reports whether every contacted node has permanently refused this one.
 func allRefused(err error) bool {
 	some := false
 	for _, e := range flattenErrors(err) {
@@ -179,7 +178,7 @@ func allRefused(err error) bool {
 	return some
 }
 
-// parts returns the errors that were joined.
+// flattenErrors returns the individual errors that were combined with errors.Join.
 func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
@@ -195,7 +194,7 @@ func flattenErrors(err error) []error {
 	return all
 }
 
-// words joins errors into one line, without those of calls to this node itself.
+// oneLineError formats joined errors on one line, omitting those from this node's attempts to join itself.
 func oneLineError(err error) error {
 	var all []string
 	for _, e := range flattenErrors(err) {
@@ -206,28 +205,28 @@ func oneLineError(err error) error {
 	return errors.New(strings.Join(all, "; "))
 }
 
-// meetingNews says what is being waited for.
+// seedProgress describes what discoverViaSeeds is waiting for.
 func (c *Cluster) seedProgress(alive []string, joinErr error) string {
 	switch count := len(alive); {
 	case count < 2 && joinErr != nil:
-		return "nobody to join yet: " + oneLineError(joinErr).Error()
+		return "no node to join yet: " + oneLineError(joinErr).Error()
 	case count < 2:
 		return "calling " + strings.Join(c.opts.Join, ", ")
 	case c.opts.Expect == 0:
-		return fmt.Sprintf("%d nodes are here (%s), and none is in a cluster: start them with --bootstrap-expect %d to found one",
+		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect %d to create one",
 			count, strings.Join(alive, ", "), count)
 	case count < c.opts.Expect:
-		return fmt.Sprintf("%d of %d nodes are here (%s)", count, c.opts.Expect, strings.Join(alive, ", "))
+		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, c.opts.Expect, strings.Join(alive, ", "))
 	}
 	if first := c.bootstrapCandidate(); first != "" {
-		return "waiting for " + first + " to found the cluster"
+		return "waiting for " + first + " to bootstrap the cluster"
 	}
-	return "only witnesses are here (" + strings.Join(alive, ", ") + "): start a node that keeps keys"
+	return "found only witnesses (" + strings.Join(alive, ", ") + "): start a data node"
 }
 
-// founder returns the name of the node that is to found the cluster, of those that are up; "": all are witnesses.
+// bootstrapCandidate returns the name of the live node that should bootstrap the cluster, or "" if all are witnesses.
 func (c *Cluster) bootstrapCandidate() string {
-	for _, m := range c.membership.Members() { // in the order of names
+	for _, m := range c.membership.Members() { // sorted by name
 		if m.Status == membership.Alive && !m.Witness {
 			return m.Name
 		}
@@ -235,7 +234,8 @@ func (c *Cluster) bootstrapCandidate() string {
 	return ""
 }
 
-// present returns the sorted names of the nodes that are up, with this one, and whether one of them has a cluster.
+// aliveNodes returns the sorted names of the live nodes, including this one, and whether any of them belongs to a
+// cluster.
 func (c *Cluster) aliveNodes() (names []string, hasCluster bool) {
 	for _, m := range c.membership.Members() {
 		if m.Status == membership.Alive {

@@ -21,15 +21,14 @@ func TestBootstrapAlone(t *testing.T) {
 		t.Fatalf("%+v", d)
 	}
 	if !n.serves() {
-		t.Error("it has no lease")
+		t.Error("the node has no lease")
 	}
 	if len(n.epochs) == 0 {
-		t.Error("Run did not hand the directory on")
+		t.Error("Run did not deliver a topology")
 	}
 }
 
-// expecting returns options of nodes that found a cluster once so many of them are
-// there, and that know each other's addresses.
+// expecting returns options for nodes that know each other's addresses and bootstrap once expect of them are up.
 func (g *group) expecting(nodes, expect int) []Options {
 	var all []Options
 	var join []string
@@ -53,7 +52,7 @@ func (g *group) oneCluster(members int) {
 	})
 }
 
-// TestExpectThree: three nodes that are started at once are one cluster.
+// TestExpectThree verifies that three nodes started together form one cluster.
 func TestExpectThree(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -62,13 +61,13 @@ func TestExpectThree(t *testing.T) {
 	g.waitVoters(3)
 }
 
-// TestExpectFewerThanCome: also if more come than are expected, and not all of them
-// see the same ones first, they are one cluster.
+// TestMoreNodesThanExpected verifies that nodes form one cluster even if there are more than expected and they first
+// see different subsets.
 func TestMoreNodesThanExpected(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(5, 3)
-	for i := range all { // each knows itself and the next two
+	for i := range all { // Each node knows itself and the next two.
 		all[i].Join = []string{gossip(all[i]), gossip(all[(i+1)%5]), gossip(all[(i+2)%5])}
 	}
 	g.startTogether(all...)
@@ -76,8 +75,7 @@ func TestMoreNodesThanExpected(t *testing.T) {
 	g.waitVoters(5)
 }
 
-// TestExpectWaits: nobody founds before enough are there, in whatever order they
-// come, and people are told what is missing.
+// TestExpectWaits verifies that no node bootstraps until enough are up, and that waiting nodes report their progress.
 func TestExpectWaits(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -93,10 +91,10 @@ func TestExpectWaits(t *testing.T) {
 		}()
 	}
 	for _, n := range early {
-		g.wait("words about what is waited for", func() bool { return n.log.contains("2 of 3 nodes are here (n2, n3)") })
+		g.wait("a progress message", func() bool { return n.log.contains("found 2 of 3 expected nodes (n2, n3)") })
 	}
 	if len(started) > 0 {
-		t.Fatal("two of three nodes are a cluster")
+		t.Fatal("two of three nodes formed a cluster")
 	}
 	g.start(all[0])
 	for range 2 {
@@ -108,7 +106,7 @@ func TestExpectWaits(t *testing.T) {
 	g.oneCluster(3)
 }
 
-// TestVotersFollowMembers: the controller makes one, three and five members vote.
+// TestVotersFollowMembers verifies that the number of voters grows from one to three to five with the cluster.
 func TestVotersFollowMembers(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 2)
@@ -122,14 +120,14 @@ func TestVotersFollowMembers(t *testing.T) {
 	g.waitVoters(5)
 }
 
-// joinerAt is joiner for several that start at once.
+// joinerAt is like joiner, for several nodes that start at the same time.
 func (g *group) joinerAt(i int) Options {
 	o := g.joiner()
 	o.Name, o.ClientPort = fmt.Sprint("n", i+1), 6000+i
 	return o
 }
 
-// TestDiscover: nodes that are told nothing find each other on this machine.
+// TestDiscover verifies that nodes on one machine find each other without --join.
 func TestDiscover(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -144,8 +142,7 @@ func TestDiscover(t *testing.T) {
 	g.oneCluster(3)
 }
 
-// TestOtherCluster: a node of another cluster, by name or by identity, is refused, and
-// told so in words.
+// TestOtherCluster verifies that a node with a different cluster name or ID is refused with a clear message.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -153,8 +150,8 @@ func TestOtherCluster(t *testing.T) {
 	o := g.joiner()
 	o.Cluster = "another"
 	_, err := boot(testContext(t), t, o)
-	if err == nil || !strings.Contains(err.Error(), "two clusters never merge") || !strings.Contains(err.Error(), `"another"`) {
-		t.Errorf("another name: %v", err)
+	if err == nil || !strings.Contains(err.Error(), "clusters cannot be merged") || !strings.Contains(err.Error(), `"another"`) {
+		t.Errorf("different cluster name: %v", err)
 	}
 
 	other := newGroup(t)
@@ -163,23 +160,23 @@ func TestOtherCluster(t *testing.T) {
 	m := other.start(o)
 	m.stop()
 	o.Join = []string{gossip(g.nodes[0].o)}
-	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "of another cluster than that at --join") {
-		t.Errorf("a directory of another cluster than that to join: %v", err)
+	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "different cluster than the nodes in --join") {
+		t.Errorf("--dir from a different cluster than --join: %v", err)
 	}
 	if len(g.nodes[0].Topology().Members) != 1 {
-		t.Error("two clusters have merged")
+		t.Error("two clusters were merged")
 	}
 	o.Name, o.Cluster = "m1", "renamed"
-	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "is of a node of cluster") {
-		t.Errorf("a directory of another cluster: %v", err)
+	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "use --cluster") {
+		t.Errorf("--dir from a cluster with a different name: %v", err)
 	}
 }
 
-// TestStartEndsAtOnce: who waits for others can be told to end, and ends.
+// TestStartCanBeCancelled verifies that Start returns promptly when it is cancelled while waiting for other nodes.
 func TestStartCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, says nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +187,7 @@ func TestStartCanBeCancelled(t *testing.T) {
 		"silent":   func(o *Options) { o.Join = []string{silent.Addr().String()} },
 		"expected": func(o *Options) { o.Join, o.Expect = []string{gossip(*o)}, 3 },
 		"discover": func(o *Options) {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base)) // neither a node nor free
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base)) // neither a node nor a free port
 			if err != nil {
 				t.Error(err)
 				return
@@ -212,16 +209,16 @@ func TestStartCanBeCancelled(t *testing.T) {
 			select {
 			case err := <-ended:
 				if !errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("it ended with %v", err)
+					t.Errorf("Start returned %v", err)
 				}
 			case <-time.After(deadline):
-				t.Fatal("it does not end")
+				t.Fatal("Start did not return")
 			}
 		})
 	}
 }
 
-// TestStartFails: what is wrong is said with what to do about it.
+// TestStartFails verifies that startup errors tell the operator what to do.
 func TestStartFails(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -232,10 +229,10 @@ func TestStartFails(t *testing.T) {
 		want   string
 		change func(*Options)
 	}{
-		{"give another one with --actor-port", func(o *Options) { o.ActorPort = n.ActorPort }},
-		{"give another one with --gossip-port", func(o *Options) { o.GossipPort = n.GossipPort }},
+		{"choose another with --actor-port", func(o *Options) { o.ActorPort = n.ActorPort }},
+		{"choose another with --gossip-port", func(o *Options) { o.GossipPort = n.GossipPort }},
 		{"give each node its own", func(o *Options) { o.Dir = n.Dir }},
-		{"--bootstrap-expect needs --join", func(o *Options) { o.Join, o.Expect = nil, 2 }},
+		{"--bootstrap-expect requires --join", func(o *Options) { o.Join, o.Expect = nil, 2 }},
 		{"1 to 1023 nodes", func(o *Options) { o.Expect = topology.MaxMembers + 1 }},
 		{"0 shards", func(o *Options) { o.Shards = 0 }},
 	} {
@@ -250,8 +247,8 @@ func TestStartFails(t *testing.T) {
 	}
 }
 
-// TestDouble: a second node of one name is refused as long as the first one answers,
-// and takes its place after that.
+// TestDuplicateName verifies that a second node with the same name is refused while the first responds, and can replace
+// it afterwards.
 func TestDuplicateName(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 2)
@@ -259,11 +256,11 @@ func TestDuplicateName(t *testing.T) {
 		for _, o := range []Options{g.joiner(), g.withDir(g.joiner())} {
 			o.Name, o.Join = n.o.Name, []string{gossip(g.nodes[1-i].o)}
 			second := newNode(o)
-			if err := second.boot(testContext(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" runs already, at 127.0.0.1:600") {
-				t.Fatalf("a second node of one name: %v", err)
+			if err := second.boot(testContext(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {
+				t.Fatalf("second node with the same name: %v", err)
 			}
 			if !n.serves() || n.Topology().LocalMember().Incarnation != n.incarnation {
-				t.Error("the first one has lost its place")
+				t.Error("the first node was replaced")
 			}
 		}
 	}
@@ -276,11 +273,11 @@ func TestDuplicateName(t *testing.T) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- second.boot(ctx) }()
-	g.wait("words about the one that is away", func() bool { return second.log.contains("troupe cluster remove n2") })
+	g.wait("a message about the unresponsive node", func() bool { return second.log.contains("troupe cluster remove n2") })
 	cancel()
 	<-ended
 	o.Dir = ""
 	if n := g.start(o); n.Topology().Self != 2 {
-		t.Errorf("it has not taken the place of the one before, but %d", n.Topology().Self)
+		t.Errorf("the node did not replace its predecessor, and got member number %d", n.Topology().Self)
 	}
 }

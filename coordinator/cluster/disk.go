@@ -12,10 +12,11 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// The data of a node with a disk comes back with its next process. The node says what it has when it joins, and the
-// catalog compares that with the epochs of its shards.
+// A node with a disk keeps its data across restarts. It lists the stored shards when it joins, and the catalog compares
+// them with the shards' epochs.
 
-// kept returns what the node says of its data when it joins. Once it runs, that is what it had as a member.
+// storedShards returns the shards that the node reports when it joins. Once the node is running, these are the shards
+// that the catalog last assigned to it.
 func (c *Cluster) storedShards() (all []topology.StoredShard) {
 	switch runs := c.hooks.Load() != nil; {
 	case c.opts.Disk == nil && (runs || !c.previous.restoredData):
@@ -34,10 +35,11 @@ func (c *Cluster) storedShards() (all []topology.StoredShard) {
 	return all
 }
 
-// readPatience is how long a node that starts waits for a leader of the catalog, each time that it asks to join. One that was removed hears of none.
+// readIndexTimeout is how long a starting node waits for a catalog leader on each join attempt. A node that has been
+// removed never finds one.
 const readIndexTimeout = time.Second
 
-// caughtUp tells whether this node has all entries of the catalog so far.
+// catchUp waits until this node has applied all committed catalog entries, and reports whether it succeeded.
 func (c *Cluster) catchUp(ctx context.Context) bool {
 	read := func(timeout time.Duration) bool {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -47,8 +49,9 @@ func (c *Cluster) catchUp(ctx context.Context) bool {
 	return read(readIndexTimeout) || c.raft().Status().Leader != 0 && read(proposeTimeout)
 }
 
-// claimHanded makes shards a part of the node's data that were handed over to its last process, if that has ended before it opened them.
-// Else they would begin empty. It returns the shards that it has looked for. The catalog refuses a node that has not: catalog.HandedFirst.
+// claimSwitchoverShards recovers shards that the previous incarnation received by switchover but did not open before it
+// stopped. They would otherwise restart empty. It returns the shards that it searched for. The catalog refuses a node
+// that skips this step with catalog.UnclaimedShards.
 func (c *Cluster) claimSwitchoverShards(ctx context.Context) (searched []int) {
 	if c.opts.Disk == nil || c.hooks.Load() != nil || len(c.opts.Disk.RestartInfo().ReplicaLogs) == 0 || !c.catchUp(ctx) {
 		return nil
@@ -60,16 +63,17 @@ func (c *Cluster) claimSwitchoverShards(ctx context.Context) (searched []int) {
 			all = unclaimedShards(s, m.Number, stored)
 		}
 	})
-	for from, epochs := range all { // the order has no effect
+	for from, epochs := range all { // Iteration order does not affect the result.
 		if err := c.opts.Disk.ClaimSwitchoverShards(from, epochs); err != nil {
-			c.opts.Logger.Error("shards that were handed over to this node cannot be read from its disk", "error", err)
+			c.opts.Logger.Error("cannot read switchover shards from disk", "error", err)
 		}
 		searched = slices.AppendSeq(searched, maps.Keys(epochs))
 	}
 	return searched
 }
 
-// keptAfter is kept, with the word that the disk lacks those of the sought shards which claimHanded has not found.
+// storedShardsAfterSearch is like storedShards, but also marks the searched shards that claimSwitchoverShards did not
+// find.
 func (c *Cluster) storedShardsAfterSearch(searched []int) []topology.StoredShard {
 	all := c.storedShards()
 	c.store.read(func(s *catalog.State) {
@@ -84,7 +88,8 @@ func (c *Cluster) storedShardsAfterSearch(searched []int) []topology.StoredShard
 	return all
 }
 
-// unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.
+// unclaimedShards returns the epochs of the shards that member n has just received by switchover but does not have in
+// stored, grouped by source incarnation.
 func unclaimedShards(s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard) map[topology.IncarnationID]map[int]uint64 {
 	all := map[topology.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
@@ -101,15 +106,15 @@ func unclaimedShards(s *catalog.State, n topology.MemberNumber, stored []topolog
 	return all
 }
 
-// orphan tells whether this node has data of a cluster whose catalog it does not know, as its log is lost. Then it founds no
-// cluster, and joins no other one.
+// isOrphan reports whether this node has shard data but has lost its catalog log. Such a node neither bootstraps a new
+// cluster nor joins a different one.
 func (c *Cluster) isOrphan() bool {
 	id, _ := c.store.cluster()
 	return id == "" && c.id.Cluster != "" && len(c.storedShards()) > 0
 }
 
-// rebuild makes this node, which is an orphan, the only one of its cluster, with the data that its disk has. The settings
-// are those that it was started with.
+// rebuildCatalog makes an orphaned node the only member of its cluster, with the data on its disk and the settings that
+// it was started with.
 func (c *Cluster) rebuildCatalog() error {
 	data, at := c.storedShards(), time.Now().UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), c.opts.Cluster, c.id.Shards, c.selfMember(), at, slices.Concat(c.opts.Settings, c.opts.extraSettings())...)
@@ -123,27 +128,27 @@ func (c *Cluster) rebuildCatalog() error {
 		return applied, err
 	})
 	if err != nil {
-		return fmt.Errorf("the catalog does not begin anew (%w): stop this node and start it again", err)
+		return fmt.Errorf("cannot rebuild the catalog (%w): restart this node", err)
 	}
 	c.store.setStatus(r.Status())
 	c.raftRunner.Store(r)
-	c.opts.Logger.Warn("the cluster begins anew with the data of this node, as it was told to", "shards", len(data), "of", c.id.Shards)
+	c.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(data), "of", c.id.Shards)
 	return nil
 }
 
-// setAside puts the data away that this node has and the cluster does not want any more. The node joins with none.
+// moveDataAside moves data that the cluster has abandoned out of the way, so that the node can join empty.
 func (c *Cluster) moveDataAside() error {
 	path, err := c.opts.Disk.MoveAside()
 	if err != nil {
-		return fmt.Errorf("the cluster has given up the data in --dir %s, which cannot be moved aside: %w", c.opts.Dir, err)
+		return fmt.Errorf("cannot move aside the outdated data in --dir %s: %w", c.opts.Dir, err)
 	}
-	c.opts.Logger.Warn("while this node was away the cluster has given up its data: it is out of date, and is kept aside", "folder", path)
-	c.reportProgress("the cluster has given up this node's data, which is kept in " + path)
+	c.opts.Logger.Warn("outdated data moved aside: the cluster continued without this node", "folder", path)
+	c.reportProgress("this node's data is outdated and was moved to " + path)
 	return nil
 }
 
-// begins returns the epochs of the shards if they begin with what this node has saved elsewhere than on a Disk: it founds
-// the cluster, or is the only one that is left of it.
+// initialEpochs returns the shard epochs if the shards should start with data that this node saved somewhere other than
+// on a Disk. That applies when the node bootstraps the cluster or is its only member. Otherwise it returns nil.
 func (c *Cluster) initialEpochs(bootstrap bool) (epochs []uint64) {
 	if bootstrap {
 		return slices.Repeat([]uint64{1}, c.opts.Shards)
@@ -161,30 +166,28 @@ func (c *Cluster) initialEpochs(bootstrap bool) (epochs []uint64) {
 	return epochs
 }
 
-// errGivenUp: the cluster has removed this node, which runs, and whose disk has data.
-var errRemoved = errors.New("the cluster has given up this node and its data: stop it, and start it again. " +
-	"It moves its data aside then, and joins with none")
+// errRemoved means that the cluster removed this node while it was running with data on its disk.
+var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and rejoin empty")
 
-// expelled tells whether a running node with shards on its disk has been removed from the catalog. It must not join
-// again by itself, as it would have to forget them.
+// wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
+// stops the node from rejoining automatically, which would discard those shards.
 func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
 	return f.c.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 && !f.c.leaving.Swap(true)
 }
 
-// diskMissing says what to do if this node has other data than its member, or none.
+// diskMissingError explains what to do when the node's directory does not contain the data that the catalog expects.
 func (c *Cluster) diskMissingError() error {
-	return fmt.Errorf("--dir %s does not have the data of this node's %d shards any more: put it back there. If it is lost for good, "+
-		"run `troupe cluster remove %s --host HOST --port PORT` against another node, so that a copy takes over if there is one, and start this one again; "+
-		"if there is no other node, give it another --dir",
+	return fmt.Errorf("--dir %s no longer contains this node's %d shards: restore the data. If it is permanently lost, run `troupe cluster remove %s --host HOST --port PORT` against another node, which promotes a replica if there is one, and then restart this node. If there is no other node, use a different --dir",
 		c.opts.Dir, c.ShardCount(), c.opts.Name)
 }
 
-var errTruncate = errors.New("the cluster has lost its power, and this node's data cannot go back to the last moment that all disks have")
+var errTruncate = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide power failure")
 
-// joined returns the error of an entry by which this node joins. With catalog.RewindFirst it has cut off its log, and may ask again.
+// handleJoinResult returns the error, if any, for the result of this node's join. On catalog.TruncationRequired it
+// truncates the log first, so the caller can retry.
 func (c *Cluster) handleJoinResult(r catalog.Result) error {
 	if r.Refused == catalog.TruncationRequired && c.opts.Disk != nil && c.hooks.Load() == nil {
-		c.opts.Logger.Warn("the cluster has lost its power: all nodes go back to the last moment that all disks have, so that no transaction is half there")
+		c.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep transactions atomic")
 		if err := c.opts.Disk.Truncate(r.Move); err != nil {
 			return fmt.Errorf("%w: %w", errTruncate, err)
 		}

@@ -16,14 +16,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// durable returns the options of a node with a directory and a disk.
+// durable adds a directory and a disk to o.
 func (g *group) durable(o Options) Options {
 	o = g.withDir(o)
 	o.Disk = newFakeDisk()
 	return o
 }
 
-// durables starts a cluster of nodes with disks, each with some shards.
+// newDurableGroup starts a cluster of n nodes with disks, and spreads the shards across them.
 func newDurableGroup(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
@@ -37,21 +37,21 @@ func newDurableGroup(t testing.TB, n int) *group {
 	return g
 }
 
-// spread waits until each node has its share of the shards, and nothing moves.
+// spread waits until every node has its share of the shards and no shard is moving.
 func (g *group) spread() {
 	g.t.Helper()
 	g.wait("shards on all nodes", func() bool {
 		n := g.up()[0]
 		d, moving := n.Topology(), false
 		for i, p := range d.Assignments {
-			if p.MoveTarget != 0 { // nobody here has data to move
+			if p.MoveTarget != 0 { // There is no real data to transfer.
 				moving = true
 				commitMove(testContext(g.t), n, d, i, g.up())
 			}
 		}
 		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.ShardCount() < 12/len(g.up()) })
 	})
-	g.waitAll("the same of all", func(n *node) bool {
+	g.waitAll("identical assignments", func(n *node) bool {
 		return slices.Equal(n.Topology().Assignments, g.up()[0].Topology().Assignments)
 	})
 }
@@ -66,8 +66,8 @@ func lostShards(d *topology.Topology) (shards []int) {
 	return shards
 }
 
-// TestAllComeBack: all nodes are killed at once, and start in any order, the first ones alone. Each says whom it waits
-// for, and nothing is lost.
+// TestFullClusterRestart kills all nodes at once and restarts them one by one. Each must report which nodes it is
+// waiting for, and no data may be lost.
 func TestFullClusterRestart(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
@@ -81,13 +81,13 @@ func TestFullClusterRestart(t *testing.T) {
 	first := newNode(old[2].o)
 	started := make(chan error, 1)
 	go func() { started <- first.boot(testContext(t)) }()
-	g.wait("words about the others", func() bool { return first.log.contains("are not here: n1 at") })
+	g.wait("a message about the missing nodes", func() bool { return first.log.contains("are missing: n1 at") })
 	second := g.start(old[0].o)
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
 	g.add(first)
-	g.wait("words about the third", func() bool { return second.log.contains("served again when it is back") })
+	g.wait("a message about the third node", func() bool { return second.log.contains("until it restarts from disk") })
 	g.start(old[1].o)
 	g.oneCluster(3)
 	g.waitAll("a lease", (*node).serves)
@@ -97,12 +97,13 @@ func TestFullClusterRestart(t *testing.T) {
 	}
 	for i, p := range now.Assignments {
 		if w := was.Assignments[i]; p.Primary != w.Primary || p.SinceEpoch != w.SinceEpoch || p.Epoch <= w.Epoch {
-			t.Errorf("shard %d was %+v, is %+v", i, w, p)
+			t.Errorf("shard %d was %+v, now %+v", i, w, p)
 		}
 	}
 }
 
-// TestHandedUnopened: a node is killed while a shard is handed over to it. Its next process has that from the copy on its disk.
+// TestSwitchoverToKilledNode kills a node while a shard is being switched over to it. Its next incarnation must recover
+// the shard from the replica on its disk.
 func TestSwitchoverToKilledNode(t *testing.T) {
 	t.Parallel()
 	var err error
@@ -111,7 +112,7 @@ func TestSwitchoverToKilledNode(t *testing.T) {
 			return
 		}
 	}
-	t.Error("each time the node was down before it got the shard: ", err)
+	t.Error("in every attempt, the node was marked down before the switchover: ", err)
 }
 
 func trySwitchoverToKilledNode(t *testing.T) error {
@@ -133,7 +134,8 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	return nil
 }
 
-// TestGivenUp: a node whose data was given up while it was away moves it aside, says so, and joins with none.
+// TestRemovedNodeMovesDataAside verifies that a node that was removed while it was down moves its data aside, logs the
+// location and rejoins empty.
 func TestRemovedNodeMovesDataAside(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
@@ -143,26 +145,27 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 	n.stop()
 	by := g.nodes[0]
 	g.wait("down", func() bool { return by.Topology().Member(number).State == topology.Down })
-	g.wait("the end of its membership", func() bool { return by.Remove(testContext(t), number) == nil })
+	g.wait("the node to be removed", func() bool { return by.Remove(testContext(t), number) == nil })
 	g.start(g.restartOptions(n, false))
 	g.oneCluster(3)
 	if disk := n.o.Disk.(*fakeDisk); disk.aside != 1 {
-		t.Errorf("its data was moved aside %d times", disk.aside)
+		t.Errorf("the data was moved aside %d times, want 1", disk.aside)
 	}
 	if !g.nodes[3].log.contains("folder=aside-1") {
-		t.Error("nobody is told")
+		t.Error("the new location was not logged")
 	}
 }
 
-// TestDiskMissing: a node whose folder has lost the data of its shards does not open them empty.
+// TestDiskMissing verifies that a node whose directory has lost its shards refuses to start instead of opening them
+// empty.
 func TestDiskMissing(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	for _, disk := range []Disk{newFakeDisk(), nil} {
 		o := g.restartOptions(g.nodes[1], false)
 		o.Disk = disk
-		if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "put it back there") {
-			t.Errorf("it starts with %v", err)
+		if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "restore the data") {
+			t.Errorf("Start returned %v", err)
 		}
 	}
 	g.start(g.restartOptions(g.nodes[1], false))
@@ -172,8 +175,8 @@ func TestDiskMissing(t *testing.T) {
 	}
 }
 
-// TestStoppedInTurn: nodes that are stopped one after the other hand their shards over, but for the last one, which keeps
-// them. In whatever order they start, all wait for that one, and found nothing.
+// TestSequentialShutdown stops the nodes one at a time, so that the last one ends up with all shards. On restart, the
+// others must wait for that node instead of bootstrapping a new cluster.
 func TestSequentialShutdown(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
@@ -182,12 +185,12 @@ func TestSequentialShutdown(t *testing.T) {
 	was, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
 		if err := n.Leave(testContext(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
-			t.Fatalf("%s leaves with %v", n.o.Name, err)
+			t.Fatalf("%s: Leave returned %v", n.o.Name, err)
 		}
 		n.Stop()
 	}
 	if kept := old[2].o.Disk.StoredShards(); len(kept) != 12 {
-		t.Errorf("the last one has %d shards", len(kept))
+		t.Errorf("the last node has %d shards, want 12", len(kept))
 	}
 	g.nodes = nil
 	early, started := []*node{newNode(old[0].o), newNode(old[1].o)}, make(chan error, 2)
@@ -195,7 +198,7 @@ func TestSequentialShutdown(t *testing.T) {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range early {
-		g.wait("words about the last one", func() bool { return n.log.contains("n3 at") })
+		g.wait("a message about the last node", func() bool { return n.log.contains("n3 at") })
 	}
 	g.start(old[2].o)
 	for _, n := range early {
@@ -207,11 +210,11 @@ func TestSequentialShutdown(t *testing.T) {
 	g.oneCluster(3)
 	now := g.nodes[0].Topology()
 	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
-		t.Errorf("shards %v were lost, cluster %s was %s", gone, now.ClusterID, was.ClusterID)
+		t.Errorf("shards %v were lost; cluster ID is %s, was %s", gone, now.ClusterID, was.ClusterID)
 	}
 }
 
-// TestStoppedAtOnce: what nobody could take is there again.
+// TestSimultaneousShutdown verifies that shards that could not be handed off are still there after a restart.
 func TestSimultaneousShutdown(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
@@ -221,7 +224,7 @@ func TestSimultaneousShutdown(t *testing.T) {
 	var wait sync.WaitGroup
 	for _, n := range old {
 		wait.Go(func() {
-			time.Sleep(rand.N(300 * time.Millisecond)) // so that moves have begun when the last one ends
+			time.Sleep(rand.N(300 * time.Millisecond)) // so that some moves have started when the last node stops
 			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
@@ -241,11 +244,12 @@ func TestSimultaneousShutdown(t *testing.T) {
 	g.startTogether(all...)
 	g.oneCluster(3)
 	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
-		t.Errorf("shards %v were lost, the first is %+v; %q", gone, g.nodes[0].Topology().Assignments[gone[0]], had)
+		t.Errorf("shards %v were lost, the first being %+v; %q", gone, g.nodes[0].Topology().Assignments[gone[0]], had)
 	}
 }
 
-// TestGivenUpAlive: a node that was given up while it was only cut off keeps what it has, and asks to be started again.
+// TestRemovedWhilePartitioned verifies that a running node that was removed during a partition keeps its data and asks
+// to be restarted.
 func TestRemovedWhilePartitioned(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 3)
@@ -257,20 +261,21 @@ func TestRemovedWhilePartitioned(t *testing.T) {
 	number, disk := off.Topology().Self, off.o.Disk.(*fakeDisk)
 	g.partition(off, true)
 	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
-	g.wait("the end of its membership", func() bool { return g.leader().Remove(testContext(t), number) == nil })
+	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
 	g.partition(off, false)
-	g.wait("words about what to do", func() bool { return off.log.contains("stop it, and start it again") })
+	g.wait("instructions in the log", func() bool { return off.log.contains("restart it to move its outdated data aside") })
 	if disk.aside > 0 || len(disk.StoredShards()) == 0 {
-		t.Errorf("moved aside %d times, %d shards are left", disk.aside, len(disk.StoredShards()))
+		t.Errorf("data moved aside %d times, %d shards remain", disk.aside, len(disk.StoredShards()))
 	}
 	g.start(g.restartOptions(off, false))
 	g.oneCluster(3)
 	if disk.aside != 1 {
-		t.Errorf("moved aside %d times", disk.aside)
+		t.Errorf("data moved aside %d times, want 1", disk.aside)
 	}
 }
 
-// TestLogMissing: a node that has data and no catalog waits for others of its cluster, and founds none.
+// TestLogMissing verifies that a node with data but no catalog log waits for its cluster instead of bootstrapping a new
+// one.
 func TestLogMissing(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 2)
@@ -287,10 +292,10 @@ func TestLogMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.nodes = nil
-	lost.Join, lost.Expect = []string{gossip(lost)}, 1 // it would found one alone
+	lost.Join, lost.Expect = []string{gossip(lost)}, 1 // These options would let it bootstrap alone.
 	n, started := newNode(lost), make(chan error, 1)
 	go func() { started <- n.boot(testContext(t)) }()
-	g.wait("words about the log", func() bool { return n.log.contains("log is missing") })
+	g.wait("a message about the missing log", func() bool { return n.log.contains("no catalog log") })
 	g.start(other)
 	if err := g.nodes[0].membership.Join([]string{gossip(lost)}); err != nil {
 		t.Fatal(err)
@@ -307,19 +312,19 @@ func TestLogMissing(t *testing.T) {
 	if err := os.Remove(filepath.Join(lost.Dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := boot(testContext(t), t, lost); err == nil || !strings.Contains(err.Error(), "says whose it is") {
-		t.Errorf("without an identity it starts with %v", err)
+	if _, err := boot(testContext(t), t, lost); err == nil || !strings.Contains(err.Error(), "its identity file") {
+		t.Errorf("without an identity file, Start returned %v", err)
 	}
 }
 
-// TestRecoverAtStart: most nodes are gone for good after all had ended. Those that are left, and have not got in yet, go on
-// with their data when one is told to.
+// TestRecoverAtStart stops all nodes and restarts only a minority of the voters. When one of the waiting nodes is told
+// to recover, they must continue with their data.
 func TestRecoverAtStart(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 4)
 	g.waitVoters(3)
 	was := g.nodes[0].Topology()
-	slices.SortFunc(g.nodes, func(a, b *node) int { // the one without a vote is the first
+	slices.SortFunc(g.nodes, func(a, b *node) int { // Put the non-voter first.
 		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
 	})
 	ours := []topology.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
@@ -333,10 +338,10 @@ func TestRecoverAtStart(t *testing.T) {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range left {
-		g.wait("words about the others", func() bool { return n.log.contains("needs 2 of its 3 voters") })
+		g.wait("a message about the missing nodes", func() bool { return n.log.contains("needs 2 of its 3 voters") })
 	}
 	early := left[0].log.pending.Load()
-	g.wait("the other one", func() bool { return len(early.Missing().Nodes) == 2 })
+	g.wait("the other survivor", func() bool { return len(early.Missing().Nodes) == 2 })
 	if err := early.Recover(testContext(t)); err != nil {
 		t.Fatal(err, left[0].log.text.String(), left[1].log.text.String())
 	}
@@ -350,12 +355,12 @@ func TestRecoverAtStart(t *testing.T) {
 	g.waitAll("a lease", (*node).serves)
 	for i, p := range g.nodes[0].Topology().Assignments {
 		if kept := slices.Contains(ours, was.Assignments[i].Primary); kept == (p.LostAt != 0) {
-			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
+			t.Errorf("shard %d was %+v, now %+v", i, was.Assignments[i], p)
 		}
 	}
 }
 
-// TestRebuild: the only node has data and no catalog. It goes on with that when it is told to.
+// TestRebuild verifies that a sole node with data but no catalog log can be told to continue with that data.
 func TestRebuild(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -371,7 +376,7 @@ func TestRebuild(t *testing.T) {
 	n = newNode(o)
 	started := make(chan error, 1)
 	go func() { started <- n.boot(testContext(t)) }()
-	g.wait("words about what to do", func() bool { return n.log.contains("`troupe cluster recover` goes on with the data") })
+	g.wait("instructions in the log", func() bool { return n.log.contains("`troupe cluster recover` to continue") })
 	w := n.log.pending.Load()
 	if m := w.Missing(); m.Shards != 0 || w.Topology().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
@@ -385,18 +390,19 @@ func TestRebuild(t *testing.T) {
 	g.add(n)
 	now := n.Topology()
 	if id, r := n.store.origin(); id != was.ClusterID || r.Count != 1 || now.ClusterID == was.ClusterID {
-		t.Errorf("cluster %s was %s, %d recoveries of %s", now.ClusterID, was.ClusterID, r.Count, id)
+		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s", now.ClusterID, was.ClusterID, r.Count, id)
 	}
 	for i, p := range now.Assignments {
 		if !p.Matches(topology.StoredShard{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
-			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
+			t.Errorf("shard %d was %+v, now %+v", i, was.Assignments[i], p)
 		}
 	}
-	g.start(g.restartOptions(n, false)) // and is one that can be started again
+	g.start(g.restartOptions(n, false)) // The rebuilt cluster survives a restart.
 	g.oneCluster(1)
 }
 
-// TestNoRoom: a node keeps what would be too much for the others.
+// TestLeaveKeepsShardsThatDoNotFit verifies that a leaving node keeps the shards that would exceed the other nodes'
+// maxmemory.
 func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	g := newDurableGroup(t, 2)
@@ -419,9 +425,9 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
 	if err := n.Leave(testContext(t), false); !errors.Is(err, ErrShardsRetained) {
-		t.Errorf("it leaves with %v", err)
+		t.Errorf("Leave returned %v", err)
 	}
 	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {
-		t.Errorf("the others have %d shards, it has %d", g.nodes[0].ShardCount(), n.ShardCount())
+		t.Errorf("the other node has %d shards, and the leaving node has %d", g.nodes[0].ShardCount(), n.ShardCount())
 	}
 }

@@ -1,23 +1,22 @@
-// Package cluster makes a node a member. It finds the other nodes, founds a cluster or joins one, runs this
-// node's replica of the catalog, and renews the node's lease. At the catalog's leader it also decides about
-// members, voters and moves. The rest of the node gets the state of the cluster as directories.
+// Package cluster manages a node's membership. It discovers other nodes, bootstraps or joins a cluster, runs this
+// node's Raft instance for the catalog, and renews the node's lease. On the catalog's leader it also marks members up
+// or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of topology
+// snapshots, delivered through Hooks.
 //
-// The logic is in pure engines: catalog (state, leases, arbiter, controller) and replica (raft). Here are the
-// goroutines that feed them:
+// The decisions are made by the pure state machines in packages catalog and consensus. This package provides the
+// goroutines that drive them:
 //
-//	follow.go  calls the hooks with changes of the catalog: directories, settings, silent members
-//	heart.go   sends heartbeats to the leader, whose answers renew the lease
-//	lead.go    answers heartbeats and runs the arbiter and the controller, if this node leads
-//	keys.go    records how many keys would be lost with the process
-//	disk.go    says what data of shards the node still has from its last process
-//	waiting.go what an operator can do with a node that waits for others
+//   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.
+//   - heartbeatLoop sends heartbeats to the leader, whose acknowledgements renew the lease.
+//   - leaderLoop responds to heartbeats and runs the lease manager and the controller while this node is the leader.
+//   - recordKeyCounts saves the number of keys that would be lost with the process.
 //
-// A node starts in this order: its identity and log (identity.go), its port for
-// control messages (net.go), what its log knows, gossip, then others are met
-// (join.go, elect.go) and asked to accept it (enter.go), unless one of them has its name
-// (name.go). A node whose log says that it is a member asks at once, under the same raft id; others take a new
-// one.
+// Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then
+// discovers other nodes and either bootstraps a cluster or asks to join one, listing the shards that are on its disk.
+// It fails if a live node has the same name. A node whose log shows that it is a member asks to rejoin immediately,
+// under the same Raft ID; any other node takes a new one. While a node waits, an operator can inspect or recover it
+// through PendingNode.
 //
-// Gossip is the source of nodes' addresses, the catalog that of their identities. The catalog may have the address
-// of an earlier process, and may need that node's vote to learn the new one.
+// Gossip is the authority for node addresses, and the catalog for node identities. The catalog may hold the address of
+// a previous incarnation, and may need that very node's vote to record the new one.
 package cluster

@@ -12,15 +12,15 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// memory is a Disk that knows the epochs of shards, and outlives nodes.
+// fakeDisk is an in-memory Disk that stores only shard epochs, and survives node restarts.
 type fakeDisk struct {
 	mu     sync.Mutex
 	id     uint64
 	shards map[int]topology.StoredShard
-	// arrived are the moves whose data it has, though its node has not heard that they were committed.
+	// arrived holds the moves whose data is on the disk, but whose commit the node has not seen yet.
 	arrived map[int]topology.Assignment
-	aside   int // how often it was set aside
-	// stored are the processes whose copies it has, with all shards.
+	aside   int // number of calls to MoveAside
+	// stored lists the incarnations of which the disk holds complete replicas.
 	stored []topology.IncarnationID
 }
 
@@ -70,7 +70,7 @@ func (m *fakeDisk) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[i
 
 func (m *fakeDisk) Truncate(uint64) error { return errors.ErrUnsupported }
 
-// follow notes which shards the node has, as their engines do.
+// follow records the shards that the node has, as real shard engines would.
 func (m *fakeDisk) follow(d *topology.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,14 +88,14 @@ func (m *fakeDisk) follow(d *topology.Topology) {
 	}
 }
 
-// commitMove has the catalog commit the move of a shard that a node sees in d, once the disk of the target has the data, if that has a disk. The
-// target may end before it hears of the commit. An error is left to the next try.
+// commitMove commits the move of a shard that is listed in d, after putting the data on the target's disk if it has
+// one. The target may stop before it sees the commit. Errors are ignored, because callers retry.
 func commitMove(ctx context.Context, by *node, d *topology.Topology, shard int, nodes []*node) {
 	begun := d.Assignments[shard]
 	for _, n := range nodes {
 		if m, ok := n.o.Disk.(*fakeDisk); ok && n.o.Name == d.Member(begun.MoveTarget).Name {
 			m.mu.Lock()
-			if m.shards[shard].Epoch <= begun.Epoch { // else d is old, and the shard is there
+			if m.shards[shard].Epoch <= begun.Epoch { // Otherwise d is outdated, and the shard has already arrived.
 				m.arrived[shard] = begun
 			}
 			m.mu.Unlock()

@@ -10,11 +10,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// ErrNobodyStays: all other nodes are ending, or have ended.
-var ErrNoMemberRemains = errors.New("no other node stays")
+// ErrNoMemberRemains means that all other data nodes are stopping or have stopped.
+var ErrNoMemberRemains = errors.New("no other data node remains")
 
-// Rest tells the others that this node is about to end, and will be back soon, with the same disk. It returns once the catalog goes
-// on without the node: another one leads it, and most of those who vote are others. Stay takes it back.
+// BeginGracefulRestart records in the catalog that this node is about to stop and will soon return with the same disk.
+// It returns once the catalog can operate without this node, meaning that another node is the leader and the other
+// voters form a majority. CancelLeave reverses it.
 func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
@@ -32,7 +33,8 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	if err != nil {
 		return err
 	}
-	for c.neededForQuorum() || c.store.topology().Epoch < r.Epoch { // what it has taken over until then is to be lent too
+	// Wait for the entry to be applied locally, so that shards promoted before it are handed off too.
+	for c.neededForQuorum() || c.store.topology().Epoch < r.Epoch {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -44,14 +46,14 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	return nil
 }
 
-// Alone tells whether no other member that can have shards is up and stays so.
+// IsLastMember reports whether no other live member accepts shards.
 func (c *Cluster) IsLastMember() bool {
 	return !slices.ContainsFunc(c.store.topology().Members, func(m topology.Member) bool {
 		return m.ID != c.id.ID && m.AcceptsShards() && c.nodes.alive(m.ID)
 	})
 }
 
-// needed tells whether the catalog stands still without this node.
+// neededForQuorum reports whether the catalog would stall if this node stopped now.
 func (c *Cluster) neededForQuorum() bool {
 	st := c.raft().Status()
 	others := 0
@@ -63,5 +65,5 @@ func (c *Cluster) neededForQuorum() bool {
 	return st.IsLeader || others <= len(st.Conf.Voters)/2 || c.leaderAddr() == ""
 }
 
-// Depart tells others that this node ends now. It is a member still.
+// AnnounceShutdown announces through gossip that this node is stopping. The node remains a member.
 func (c *Cluster) AnnounceShutdown() error { return c.membership.Leave() }

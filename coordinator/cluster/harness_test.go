@@ -21,10 +21,10 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// deadline is what no test that goes well waits for.
+// deadline is a timeout that no passing test reaches.
 const deadline = 40 * time.Second
 
-// TestMain lets many tests run at once.
+// TestMain raises the number of parallel tests.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if err := flag.Set("test.parallel", parallelTests); err != nil {
@@ -33,15 +33,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// ports hands out ports that nobody else gets: below those that systems give to
-// connections, from another place on in each process.
+// ports allocates ports from below the ephemeral range, starting at a different offset in each test process.
 var ports = func() *atomic.Int32 {
 	p := &atomic.Int32{}
 	p.Store(int32(20000 + os.Getpid()%900*10))
 	return p
 }()
 
-// freePort returns a port that nobody listens on.
+// freePort returns a port that is free for both TCP and UDP.
 func freePort(t testing.TB) int {
 	for range 1000 {
 		port := int(ports.Add(1))
@@ -60,17 +59,17 @@ func freePort(t testing.TB) int {
 	return 0
 }
 
-// freeSpan returns the first of as many ports as Discover looks at.
+// freeSpan reserves enough ports for Discover to scan, and returns the first.
 func freeSpan() int {
 	const span = 64
 	return int(ports.Add(span)) - span + 1
 }
 
-// logs keeps what is logged, and said to people.
+// logs collects a node's log output and progress messages.
 type logs struct {
 	mu      sync.Mutex
 	text    bytes.Buffer
-	pending atomic.Pointer[PendingNode] // who said something last
+	pending atomic.Pointer[PendingNode] // the handle from the last progress message
 }
 
 func (l *logs) Write(b []byte) (int, error) {
@@ -90,14 +89,14 @@ func (l *logs) contains(text string) bool {
 	return strings.Contains(l.text.String(), text)
 }
 
-// group is the nodes of a test, of one cluster as a rule.
+// group holds the nodes of a test, which usually form one cluster.
 type group struct {
 	t     testing.TB
 	name  string
 	nodes []*node
 }
 
-// node is a node and what its hooks were told.
+// node is a Cluster together with the values that its hooks have received.
 type node struct {
 	*Cluster
 	o   Options
@@ -117,7 +116,7 @@ func newGroup(t testing.TB) *group {
 	return &group{t: t, name: strings.ReplaceAll(strings.ReplaceAll(t.Name(), "/", "."), "_", ".")}
 }
 
-// options returns those of one more node, which is not started.
+// options returns the options for the next node, without starting it.
 func (g *group) options() Options {
 	return Options{
 		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
@@ -127,7 +126,7 @@ func (g *group) options() Options {
 
 func gossip(o Options) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(o.GossipPort)) }
 
-// boot starts a node without waiting for it.
+// boot creates and starts a node, without adding it to a group.
 func boot(ctx context.Context, t testing.TB, o Options) (*node, error) {
 	n := newNode(o)
 	return n, n.boot(ctx)
@@ -148,7 +147,7 @@ func (n *node) boot(ctx context.Context) (err error) {
 	return err
 }
 
-// watch are hooks that note what they are told.
+// recordingHooks returns hooks that record their arguments.
 func (n *node) recordingHooks() Hooks {
 	return Hooks{
 		TopologyChanged: func(d *topology.Topology) {
@@ -200,7 +199,7 @@ func (n *node) isSuperseded() bool {
 	return n.superseded
 }
 
-// serves tells whether the node may serve its shards now.
+// serves reports whether the node may serve its shards now.
 func (n *node) serves() bool { return clock.Now() < n.lease() }
 
 func (n *node) lease() time.Duration {
@@ -215,7 +214,7 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// start starts a node, which must become a member.
+// start starts a node, and fails the test unless it becomes a member.
 func (g *group) start(o Options) *node {
 	g.t.Helper()
 	n, err := boot(testContext(g.t), g.t, o)
@@ -231,14 +230,14 @@ func (g *group) add(n *node) {
 	g.t.Cleanup(n.stop)
 }
 
-// stop ends the node as if it crashed; more than once does no harm.
+// stop stops the node as if it had crashed. It may be called more than once.
 func (n *node) stop() {
 	if n.ctx.Err() == nil {
 		n.Stop()
 	}
 }
 
-// found starts a node that founds a cluster alone.
+// bootstrap starts a node that bootstraps a cluster by itself.
 func (g *group) bootstrap() *node {
 	g.t.Helper()
 	o := g.options()
@@ -246,14 +245,14 @@ func (g *group) bootstrap() *node {
 	return g.start(o)
 }
 
-// joiner returns the options of a node that joins the first one.
+// joiner returns the options for a node that joins the first one.
 func (g *group) joiner() Options {
 	o := g.options()
 	o.Join = []string{gossip(g.nodes[0].o)}
 	return o
 }
 
-// together starts nodes at once, which must all become members.
+// startTogether starts nodes concurrently, and fails the test unless all become members.
 func (g *group) startTogether(all ...Options) {
 	g.t.Helper()
 	started := make([]*node, len(all))
@@ -275,7 +274,7 @@ func (g *group) startTogether(all ...Options) {
 	}
 }
 
-// of starts a cluster of n nodes.
+// startCluster starts a cluster of n nodes.
 func startCluster(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
@@ -297,13 +296,12 @@ func (g *group) wait(what string, ok func() bool) {
 				}
 				g.t.Logf("%s\n%s", n.o.Name, n.log.text.String())
 			}
-			g.t.Fatal("waited for " + what)
+			g.t.Fatal("timed out waiting for " + what)
 		}
 	}
 }
 
-// cut makes a node and the others not hear each other's control messages, or hear
-// them again.
+// partition blocks or unblocks control messages between one node and all others.
 func (g *group) partition(one *node, off bool) {
 	for _, n := range g.nodes {
 		for _, ends := range [][2]*node{{n, one}, {one, n}} {
@@ -325,7 +323,7 @@ func (g *group) up() (up []*node) {
 	return up
 }
 
-// all waits until something holds at all nodes that are up.
+// waitAll waits until ok is true on every running node.
 func (g *group) waitAll(what string, ok func(n *node) bool) {
 	g.t.Helper()
 	for _, n := range g.up() {
@@ -333,7 +331,7 @@ func (g *group) waitAll(what string, ok func(n *node) bool) {
 	}
 }
 
-// voters waits until all nodes see so many voters and a leader.
+// waitVoters waits until every node sees a leader and the given number of voters.
 func (g *group) waitVoters(count int) {
 	g.t.Helper()
 	g.waitAll(fmt.Sprint(count, " voters"), func(n *node) bool {
@@ -342,7 +340,7 @@ func (g *group) waitVoters(count int) {
 	})
 }
 
-// leader waits for the node that leads.
+// leader waits for a leader and returns it.
 func (g *group) leader() (leader *node) {
 	g.t.Helper()
 	g.wait("a leader", func() bool {

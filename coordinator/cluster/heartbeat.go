@@ -9,17 +9,18 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// shareEvery: one in so many heartbeats also goes to the other voters. One of them will lead next, and must
-// know what is lost with the leader.
+// One in every voterHeartbeatRatio heartbeats is also sent to the other voters. One of them will be the next leader,
+// and needs to know what is lost if the current leader fails.
 const voterHeartbeatRatio = 4
 
-// heartbeatEvery is the time from the answer to a heartbeat to the next one, and between two that are not answered.
+// heartbeatInterval is the time from an acknowledgement to the next heartbeat, and between unacknowledged heartbeats.
 const heartbeatInterval = catalog.HeartbeatInterval * time.Millisecond
 
-// heart sends this node's heartbeats until it stops.
+// heartbeatLoop sends heartbeats until the node stops.
 func (c *Cluster) heartbeatLoop() {
 	defer c.heartbeatTicker.Stop()
-	// Numbers are unique, as an answer to an earlier process must not count for this one.
+	// Sequence numbers start at the incarnation, so that an acknowledgement meant for a previous incarnation cannot
+	// renew this one's lease.
 	var lastRejoin time.Time
 	quorumLost := false
 	for seq := c.incarnation; ; seq++ {
@@ -43,7 +44,7 @@ func (c *Cluster) heartbeatLoop() {
 	}
 }
 
-// tellApart logs that this node has lost its connection to most voters, and that it has one again.
+// logQuorumChange logs when this node loses or regains quorum, and reports whether quorum is currently lost.
 func (c *Cluster) logQuorumChange(wasLost bool) (lost bool) {
 	c.leaseMu.Lock()
 	until, ok := c.lease.Until()
@@ -51,15 +52,15 @@ func (c *Cluster) logQuorumChange(wasLost bool) (lost bool) {
 	c.leaseMu.Unlock()
 	switch {
 	case lost && !wasLost:
-		c.opts.Logger.Warn("this node has lost touch with most of the cluster: it serves no keys until enough of the others are back",
+		c.opts.Logger.Warn("quorum lost: this node cannot serve keys until a majority of voters is reachable",
 			"missing", c.unresponsiveMembers())
 	case wasLost && !lost:
-		c.opts.Logger.Warn("this node is in touch with most of the cluster again, and serves")
+		c.opts.Logger.Warn("quorum restored: this node is serving again")
 	}
 	return lost
 }
 
-// missing names the members that do not answer.
+// unresponsiveMembers lists the members that gossip does not consider alive.
 func (c *Cluster) unresponsiveMembers() string {
 	var names []string
 	c.store.read(func(s *catalog.State) {
@@ -72,8 +73,8 @@ func (c *Cluster) unresponsiveMembers() string {
 	return strings.Join(names, ", ")
 }
 
-// unheard tells whether this node has had no lease for so long that it may have been removed from the catalog's
-// group, and so not learn who leads.
+// leaseLongExpired reports whether this node has been without a lease for so long that it may have been removed from
+// the Raft group, in which case it would never learn who the leader is.
 func (c *Cluster) leaseLongExpired() bool {
 	c.leaseMu.Lock()
 	defer c.leaseMu.Unlock()
@@ -81,7 +82,7 @@ func (c *Cluster) leaseLongExpired() bool {
 	return ok && c.now() > until+joinRetryInterval.Milliseconds()
 }
 
-// sendBeat sends a heartbeat. That of a stalled node reports the stall, but does not ask for a lease.
+// sendHeartbeat sends one heartbeat. A stalled node reports the stall, but does not request a lease.
 func (c *Cluster) sendHeartbeat(seq uint64, stalled bool) {
 	st := c.raft().Status()
 	addr := c.raftAddr(st.Leader)
@@ -111,7 +112,7 @@ func (c *Cluster) sendHeartbeat(seq uint64, stalled bool) {
 	}
 }
 
-// notBeat is the number of a heartbeat that needs no answer.
+// reportOnlySeq is the sequence number of a heartbeat that does not request a lease.
 const reportOnlySeq = 0
 
 func (c *Cluster) sendToVoters(leader uint64, voters []uint64, payload []byte) {
@@ -125,11 +126,11 @@ func (c *Cluster) sendToVoters(leader uint64, voters []uint64, payload []byte) {
 	}
 }
 
-// heard takes a heartbeat of another node.
+// handleHeartbeat receives a heartbeat from another node.
 func (c *Cluster) handleHeartbeat(from transport.From, payload []byte) {
 	h, err := parseHeartbeat(payload)
 	if err != nil {
-		c.opts.Logger.Warn("refused a heartbeat", "from", from.Address, "error", err)
+		c.opts.Logger.Warn("invalid heartbeat", "from", from.Address, "error", err)
 		return
 	}
 	c.acceptHeartbeat(from, h)
@@ -146,11 +147,11 @@ func (c *Cluster) acceptHeartbeat(from transport.From, h heartbeat) {
 	}
 	select {
 	case c.heartbeats <- pendingHeartbeat{from.ID, from.Address, from.Incarnation, h.seq}:
-	default: // the next heartbeat comes in time
+	default: // Drop it. The sender will send another soon.
 	}
 }
 
-// answerBeat answers a heartbeat, at an epoch of the catalog.
+// respondToHeartbeat sends the response to a heartbeat, along with the current catalog epoch.
 func (c *Cluster) respondToHeartbeat(b pendingHeartbeat, response catalog.HeartbeatResponse, epoch uint64) {
 	a := heartbeatAck{b.seq, response, epoch}
 	if b.id == c.id.ID && b.incarnation == c.incarnation {
@@ -163,7 +164,7 @@ func (c *Cluster) respondToHeartbeat(b pendingHeartbeat, response catalog.Heartb
 func (c *Cluster) handleHeartbeatAck(from transport.From, payload []byte) {
 	a, err := parseHeartbeatAck(payload)
 	if err != nil {
-		c.opts.Logger.Warn("refused an answer to a heartbeat", "from", from.Address, "error", err)
+		c.opts.Logger.Warn("invalid heartbeat response", "from", from.Address, "error", err)
 		return
 	}
 	c.applyHeartbeatAck(a)
@@ -180,7 +181,7 @@ func (c *Cluster) applyHeartbeatAck(a heartbeatAck) {
 	c.leaseMu.Lock()
 	c.lease.Acked(a.seq, a.epoch)
 	if a.seq == c.lastHeartbeatSeq {
-		// Nodes that were answered together send their next heartbeats together: see batchDelay.
+		// Nodes that are acknowledged together send their next heartbeats together. See batchDelay.
 		c.heartbeatTicker.Reset(heartbeatInterval)
 	}
 	c.leaseMu.Unlock()
@@ -188,7 +189,7 @@ func (c *Cluster) applyHeartbeatAck(a heartbeatAck) {
 	c.firstLeaseOnce.Do(func() { close(c.firstLease) })
 }
 
-// joinAgain makes a node join again whose process or membership the catalog does not know, or may not know.
+// rejoin tries to join again when the catalog may no longer know this member or its incarnation.
 func (c *Cluster) rejoin() {
 	if c.leaving.Load() {
 		return
@@ -200,18 +201,17 @@ func (c *Cluster) rejoin() {
 		err = c.tryRegister(c.ctx, false, nil)
 	}
 	switch {
-	case err == nil || c.ctx.Err() != nil || errors.Is(err, errNoMemberReachable): // which tellApart has said
+	case err == nil || c.ctx.Err() != nil || errors.Is(err, errNoMemberReachable): // already logged by logQuorumChange
 	case errors.Is(err, catalog.DataAbandoned):
 		if !c.leaving.Swap(true) {
 			c.opts.Logger.Error(errRemoved.Error())
 		}
-	case errors.Is(err, catalog.StaleIncarnation) && c.awaitSuperseded(): // its follower says so
+	case errors.Is(err, catalog.StaleIncarnation) && c.awaitSuperseded(): // logged by catalogWatcher
 	case errors.Is(err, catalog.StaleIncarnation):
-		c.opts.Logger.Error("the cluster has gone on without this process: it was out of the leader's reach and was taken over, "+
-			"or another process has its place, as no two nodes may have one --name or one --dir", "node", c.opts.Name)
+		c.opts.Logger.Error("this process was superseded: it was failed over while unreachable, or another process is using the same --name or --dir", "node", c.opts.Name)
 	case errors.Is(err, catalog.NameTaken):
-		c.opts.Logger.Error("another process has taken this node's place: no two nodes may have one --name or one --dir", "node", c.opts.Name)
+		c.opts.Logger.Error("another process has replaced this node: each node needs its own --name and --dir", "node", c.opts.Name)
 	default:
-		c.opts.Logger.Warn("cannot join the cluster again", "why", oneLineError(err))
+		c.opts.Logger.Warn("cannot rejoin the cluster", "why", oneLineError(err))
 	}
 }

@@ -17,12 +17,12 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// identity identifies the node. With a directory it outlives the process.
+// identity identifies the node. It survives restarts if the node has a directory.
 type identity struct {
 	ID     string `json:"id"`      // 40 hexadecimal digits
-	RaftID uint64 `json:"raft_id"` // of its replica of the catalog; a new log gets a new one
-	// Cluster is the identity with which its cluster was founded. The data of shards is of that, also if the log is
-	// lost. Recoveries is how often it was recovered since, Shards how many it has.
+	RaftID uint64 `json:"raft_id"` // changes whenever the node starts a new Raft log
+	// Cluster is the original ID of the node's cluster, which ties the shard data to that cluster even if the log is
+	// lost. Recoveries is how many times the cluster has been recovered, and Shards is its number of shards.
 	Cluster    string `json:"cluster,omitempty"`
 	Recoveries int    `json:"recoveries,omitempty"`
 	Shards     int    `json:"shards,omitempty"`
@@ -33,11 +33,11 @@ const (
 	logDir       = "log"
 )
 
-// newRaftID returns a random number for a new log.
+// newRaftID returns a random Raft ID for a new log.
 func newRaftID() uint64 {
 	var b [8]byte
-	_, _ = rand.Read(b[:])                         // never fails: it ends the process instead
-	return binary.LittleEndian.Uint64(b[:])>>1 | 1 // not 0, nor one of raft's own
+	_, _ = rand.Read(b[:])                         // It never returns an error.
+	return binary.LittleEndian.Uint64(b[:])>>1 | 1 // Avoid 0 and the IDs that raft reserves.
 }
 
 // newID returns 40 random hexadecimal digits.
@@ -47,24 +47,24 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// passing returns the identity of a node without a directory. It depends on the names only, so that the node
-// has it again after a restart.
+// ephemeralIdentity returns the identity of a node that has no directory. The node ID depends only on the cluster and
+// node names, so it is the same after a restart.
 func ephemeralIdentity(cluster, name string) identity {
 	sum := sha1.Sum([]byte("troupe node\x00" + cluster + "\x00" + name))
 	return identity{ID: hex.EncodeToString(sum[:]), RaftID: newRaftID()}
 }
 
-// folder is the directory with a node's identity and log. Its zero value is memory.
+// nodeDir is the directory that holds a node's identity and Raft log. If dir is empty, both are kept in memory.
 type nodeDir struct {
 	dir  string
-	lock *vfs.OS // locked, so that no other process can use the directory
+	lock *vfs.OS // keeps other processes from using the directory
 	log  *wal.Log
-	// forgets: the next process is to begin without the log.
+	// dropLogOnClose makes the next incarnation start without a log.
 	dropLogOnClose atomic.Bool
 }
 
-// open returns the node's identity and its log. A log is only continued under the raft id that it was written
-// under, as it has votes and acknowledgements.
+// openNodeDir returns the node's identity and its log. A log is continued only under the Raft ID that wrote it, because
+// it contains that ID's votes and acknowledgements.
 func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	if o.Dir == "" {
 		h = &nodeDir{}
@@ -81,7 +81,7 @@ func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	}
 	if h.log, err = wal.Open(h.lock, wal.Options{}); err != nil {
 		h.close()
-		return id, nil, fmt.Errorf("the log in %s does not read (%w): move that folder away, and the node joins with a new log",
+		return id, nil, fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
 			filepath.Join(o.Dir, logDir), err)
 	}
 	if id, err = h.loadIdentity(o.Disk != nil && len(o.Disk.StoredShards()) > 0); err != nil {
@@ -91,14 +91,15 @@ func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	return id, h, nil
 }
 
-// identity reads the node's identity, or makes a new one, unless there is data of shards, which has an owner.
+// loadIdentity reads the node's identity, or creates one. It refuses to create one if there is shard data, because that
+// data belongs to an existing identity.
 func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	id, err := readIdentity(h.dir)
 	if err != nil {
-		return id, fmt.Errorf("%s does not read (%w): move it away, and the node is a new one", filepath.Join(h.dir, identityFile), err)
+		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node", filepath.Join(h.dir, identityFile), err)
 	}
 	if id.ID == "" && hasData {
-		return id, fmt.Errorf("--dir %s has data, but %s is missing, which says whose it is: put it back there, or give this node another --dir",
+		return id, fmt.Errorf("--dir %s contains data, but its identity file %s is missing: restore the file, or use a different --dir",
 			h.dir, identityFile)
 	}
 	if id.ID == "" {
@@ -110,12 +111,12 @@ func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	return h.resetLog(id)
 }
 
-// renew gives the node a new raft id and an empty log, as promises under the old id are unknown or useless. It
-// removes the log first, so that after a crash the old log is never continued under the new id.
+// resetLog gives the node a new Raft ID and an empty log, because the votes cast under the old ID are unknown or
+// obsolete. It removes the log first, so that a crash can never leave the old log with the new ID.
 func (h *nodeDir) resetLog(id identity) (identity, error) {
 	for _, group := range h.log.Groups() {
 		if err := h.log.Drop(group); err != nil {
-			return id, fmt.Errorf("begin the node's log anew: %w", err)
+			return id, fmt.Errorf("reset catalog log: %w", err)
 		}
 	}
 	id.RaftID = newRaftID()
@@ -128,7 +129,7 @@ func (h *nodeDir) resetLog(id identity) (identity, error) {
 	return id, nil
 }
 
-// settle records the cluster that the node is in.
+// recordCluster saves which cluster the node belongs to.
 func (h *nodeDir) recordCluster(id *identity, cluster string, recoveries, shards int) error {
 	if h.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
 		return nil
@@ -165,7 +166,8 @@ func readIdentity(dir string) (id identity, err error) {
 	return id, err
 }
 
-// writeIdentity replaces the file, durably: a log must not outlive its identity.
+// writeIdentity replaces the identity file atomically. It syncs the file, because a log must never outlive its
+// identity.
 func writeIdentity(dir string, id identity) error {
 	b, err := json.Marshal(id)
 	if err != nil {

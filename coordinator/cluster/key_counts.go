@@ -10,15 +10,15 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A node's data is lost with its process. The leader knows how many keys that were, unless all nodes end at
-// once. So a node with a directory also records the number there.
+// When in-memory data is lost with a process, the leader knows how many keys were affected, unless all nodes stop at
+// once. To cover that case, a node with a directory also saves its key counts there.
 const (
 	keysFile = "keys.json"
-	// noteEvery is how old the record may be. It need not be exact.
+	// keyCountInterval is how often the counts are saved. They do not need to be exact.
 	keyCountInterval = 3 * time.Second
 )
 
-// noteKeys records how many keys this node's shards have, until the node stops.
+// recordKeyCounts periodically saves the key counts of this node's shards, until the node stops.
 func (c *Cluster) recordKeyCounts() {
 	ticker := time.NewTicker(keyCountInterval)
 	defer ticker.Stop()
@@ -40,7 +40,7 @@ func (c *Cluster) recordKeyCounts() {
 		if recorded == nil || !slices.Equal(keys, recorded) {
 			recorded = keys
 			if err := c.nodeDir.writeKeys(keys); err != nil {
-				c.opts.Logger.Warn("cannot note how many keys there are", "error", err)
+				c.opts.Logger.Warn("cannot save key counts", "error", err)
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func (h *nodeDir) writeKeys(keys []catalog.KeyCount) error {
 	return os.Rename(name+".new", name)
 }
 
-// readKeys returns the last process's record, nothing if it cannot be read.
+// readKeys returns the key counts that the previous incarnation saved, or nil if they cannot be read.
 func (h *nodeDir) readKeys() (keys []catalog.KeyCount) {
 	b, err := os.ReadFile(filepath.Join(h.dir, keysFile))
 	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {

@@ -9,45 +9,45 @@ import (
 )
 
 const (
-	// leadEvery is how often a leader looks at the cluster.
+	// leaderTickInterval is how often the leader runs the lease manager and the controller.
 	leaderTickInterval = 100 * time.Millisecond
-	// batchDelay is how long a heartbeat waits for others. The leader then confirms with the
-	// voters, once for all of them, that it still leads. The nodes time their next heartbeats
-	// from the answer, so these come together from then on.
+	// batchDelay is how long a heartbeat waits for others, so that the leader can confirm its leadership once for the
+	// whole batch. Nodes time their next heartbeat from the response, so a batch stays aligned from then on.
 	batchDelay = 50 * time.Millisecond
-	// maxBeats bounds the heartbeats that wait to be confirmed.
+	// maxPendingHeartbeats limits the heartbeats that await confirmation.
 	maxPendingHeartbeats = 4096
 )
 
-// beat is a heartbeat that waits for its answer.
+// pendingHeartbeat is a heartbeat that awaits a response.
 type pendingHeartbeat struct {
 	id, addr    string
 	incarnation uint64
 	seq         uint64
 }
 
-// leader does the work of the catalog's leader, if this node is that.
+// leader performs the duties of the catalog's leader while this node has that role.
 type leader struct {
 	c          *Cluster
-	term       uint64 // 0: it does not lead
+	term       uint64 // 0 if this node is not the leader
 	leases     catalog.LeaseManager
 	controller *catalog.Controller
 	pending    []pendingHeartbeat
-	batchDue   <-chan time.Time // when batchDelay is over, nil: no heartbeat waits
+	batchDue   <-chan time.Time // fires after batchDelay; nil if no batch is scheduled
 	confirming bool
 	confirmed  chan confirmation
-	// nextResignation is the earliest time of the next attempt of resignIfStalled.
+	// nextResignation is the earliest time at which resignIfStalled may try again.
 	nextResignation int64
 }
 
-// confirmed is the result of confirm: whether this node has still led, in the term, after the beats came.
+// confirmation is the result of confirm. err is nil if this node was still the leader in term after the heartbeats
+// arrived.
 type confirmation struct {
 	heartbeats []pendingHeartbeat
 	term       uint64
 	err        error
 }
 
-// lead runs until the node stops.
+// leaderLoop runs the leader's duties until the node stops.
 func (c *Cluster) leaderLoop() {
 	l := &leader{c: c, confirmed: make(chan confirmation, 1)}
 	ticker := time.NewTicker(leaderTickInterval)
@@ -73,7 +73,8 @@ func (c *Cluster) leaderLoop() {
 	}
 }
 
-// take takes a heartbeat. It drops it if this node does not lead, or maxBeats wait.
+// enqueue adds a heartbeat to the next batch. It drops the heartbeat if this node is not the leader or the batch is
+// full.
 func (l *leader) enqueue(b pendingHeartbeat) {
 	if l.term != 0 && len(l.pending) < maxPendingHeartbeats {
 		l.pending = append(l.pending, b)
@@ -81,18 +82,18 @@ func (l *leader) enqueue(b pendingHeartbeat) {
 	}
 }
 
-// batch starts the batchDelay after which waiting heartbeats are confirmed together.
+// scheduleBatch starts the timer after which the pending heartbeats are confirmed together.
 func (l *leader) scheduleBatch() {
 	if len(l.pending) > 0 && !l.confirming && l.batchDue == nil {
 		l.batchDue = time.After(batchDelay)
 	}
 }
 
-// confirmFor bounds how long a quorum is waited for.
+// confirmTimeout limits the wait for a quorum.
 const confirmTimeout = time.Second
 
-// confirm asks a quorum whether this node still leads, for all beats that wait. It uses a read of the replica,
-// which any replica can do. If this node leads before and after it, in the same term, it has led at that time.
+// confirm checks with a quorum that this node is still the leader, once for all pending heartbeats. It uses ReadIndex,
+// which also succeeds on followers, so it verifies that the node is the leader in the same term both before and after.
 func (l *leader) confirm() {
 	if l.confirming || len(l.pending) == 0 {
 		return
@@ -117,7 +118,7 @@ func (l *leader) leads(term uint64) bool {
 	return st.IsLeader && st.Settled && st.Term == term
 }
 
-// status is that of the replica, which a node has once it knows of a cluster.
+// status returns the Raft status, or the zero value if Raft has not been started.
 func (l *leader) status() (st consensus.Status) {
 	if r := l.c.raft(); r != nil {
 		st = r.Status()
@@ -146,7 +147,7 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	}
 }
 
-// tick takes over or steps down, and runs the arbiter and the controller.
+// tick tracks changes of leadership, and runs the lease manager and the controller.
 func (l *leader) tick() {
 	st := l.status()
 	if !st.IsLeader || !st.Settled {
@@ -180,15 +181,15 @@ func (l *leader) tick() {
 	}
 }
 
-// takeOver begins a term.
+// beginTerm resets the leader's state for a new term.
 func (l *leader) beginTerm(term uint64) {
-	l.c.opts.Logger.Info("this node leads the catalog", "term", term)
+	l.c.opts.Logger.Info("became catalog leader", "term", term)
 	l.term, l.controller, l.pending = term, catalog.NewController(l.c.now()), nil
 	l.c.store.read(func(s *catalog.State) {
 		l.leases.BecomeLeader(s, term, l.c.now())
 		l.c.reports.Lock()
 		defer l.c.reports.Unlock()
-		clear(l.c.reports.heartbeats) // of an earlier term
+		clear(l.c.reports.heartbeats) // They are from an earlier term.
 		clear(l.c.reports.isolated)
 	})
 }
@@ -198,15 +199,15 @@ func (l *leader) propose(e *catalog.Entry) {
 		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
 		if r, err := l.c.proposeLocally(ctx, e); err != nil {
-			l.c.opts.Logger.Debug("a proposal of the leader was lost", "error", err)
+			l.c.opts.Logger.Debug("leader proposal failed", "error", err)
 		} else if err := r.Err(); err != nil {
-			l.c.opts.Logger.Debug("a proposal of the leader was refused", "error", err)
+			l.c.opts.Logger.Debug("leader proposal refused", "error", err)
 		}
 	})
 }
 
 func (l *leader) execute(a catalog.Action) {
-	l.c.opts.Logger.Info("the leader decides", "action", a.String())
+	l.c.opts.Logger.Info("controller action", "action", a.String())
 	switch a := a.(type) {
 	case catalog.Propose:
 		l.propose(a.Entry)
@@ -217,13 +218,13 @@ func (l *leader) execute(a catalog.Action) {
 			ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 			defer cancel()
 			if err := l.c.raft().TransferLeader(ctx, a.RaftID); err != nil {
-				l.c.opts.Logger.Debug("the leadership was not handed over", "error", err)
+				l.c.opts.Logger.Debug("leadership transfer failed", "error", err)
 			}
 		})
 	}
 }
 
-// change changes the voters and learners of the catalog's group.
+// changeConf changes the voters or learners of the catalog's Raft group.
 func (l *leader) changeConf(a catalog.ConfChange) {
 	st := l.c.raft().Status()
 	kind := consensus.Remove
@@ -239,12 +240,12 @@ func (l *leader) changeConf(a catalog.ConfChange) {
 		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
 		if err := l.c.raft().ChangeConf(ctx, consensus.Change{Kind: kind, ID: a.RaftID}); err != nil {
-			l.c.opts.Logger.Debug("the catalog's group was not changed", "change", a.String(), "error", err)
+			l.c.opts.Logger.Debug("raft configuration change failed", "change", a.String(), "error", err)
 		}
 	})
 }
 
-// view returns what this node knows as the leader. The caller holds the mutex of the reports.
+// leaderView returns the controller's inputs. The caller must hold the lock on c.reports.
 func (c *Cluster) leaderView(st *consensus.Status) catalog.View {
 	return catalog.View{
 		Now: c.now(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &c.reports.loads,

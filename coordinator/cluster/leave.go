@@ -10,23 +10,27 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// errUnknownMember: the member was in the directory a moment ago, and is gone.
-var errUnknownMember = errors.New("there is no such member any more")
+// errUnknownMember means that a member from a recent topology has since been removed.
+var errUnknownMember = errors.New("the node is no longer a member")
 
-// hope is how long a node that leaves waits for a leader of the catalog, or for others that are down to come
-// back and take its shards. An election takes a second, and a slow machine looks like one that is gone.
+// leaveTimeout is how long a leaving node waits for a catalog leader, or for down members to return and accept its
+// shards. It is generous because an election takes a second and a slow machine can appear to be down.
 const leaveTimeout = 10 * time.Second
 
-// hopeOnDisk is hope for a node that keeps its data: nothing is lost if it does not wait.
+// leaveTimeoutWithDisk replaces leaveTimeout for a node that persists its data, which loses nothing by giving up early.
 const leaveTimeoutWithDisk = 5 * time.Second
 
-// ErrKept: the node stays a member, as it could not hand over all of its shards. Their data is on its disk.
-var ErrShardsRetained = errors.New("the node's shards are on its disk")
+// ErrShardsRetained means that the node could not hand off all of its shards. It remains a member, and their data stays
+// on its disk.
+var ErrShardsRetained = errors.New("the node's shards remain on its disk")
 
-// Leave gives this node's shards to the others and ends its membership, until ctx ends. If no member can take them it
-// returns ErrKept or, from a node without a disk, catalog.NobodyLeft; at once if all others are leaving too. But if
-// this node keeps the data of a cluster that ends, without a disk, it waits until they have given it their shards. The
-// others always learn that this node ends.
+// Leave moves this node's shards to other members and then removes the node from the cluster, giving up when the
+// context is done. If no member can accept the shards, it returns ErrShardsRetained, or catalog.NoEligibleMember if the
+// node has no disk. It does so immediately if all other members are leaving too.
+//
+// savesData means that this node, though it has no Disk, saves the data when the whole cluster shuts down. It then
+// waits for the other members to move their shards to it. Unless the leave is interrupted or fails, the node announces
+// its departure through gossip.
 func (c *Cluster) Leave(parent context.Context, savesData bool) error {
 	c.leaving.Store(true)
 	ctx, cancel := context.WithCancelCause(parent)
@@ -45,15 +49,15 @@ func (c *Cluster) Leave(parent context.Context, savesData bool) error {
 		return err
 	}
 	if others, _ := c.aliveNodes(); len(others) < 2 {
-		return err // no other node is up
+		return err // No other node is up to be notified.
 	}
 	return errors.Join(err, c.membership.Leave())
 }
 
-// leaver is a node that leaves its cluster.
+// leaver holds the state of one call to Leave.
 type leaver struct {
 	*Cluster
-	savesData bool // it keeps the data if it is the last
+	savesData bool // this node saves the data if it is the last to stop
 }
 
 func (c leaver) drain(ctx context.Context) error {
@@ -61,7 +65,7 @@ func (c leaver) drain(ctx context.Context) error {
 		return err
 	}
 	for c.ShardCount() > 0 || c.raft().Status().Conf.IsVoter(c.id.RaftID) {
-		if c.savesData && c.mustStay() { // then the others can give it their shards
+		if c.savesData && c.mustStay() { // Cancel the drain, so that the others can move their shards here.
 			if _, err := c.Propose(ctx, catalog.NewStay(c.id.ID, time.Now().UnixMilli())); err != nil {
 				return err
 			}
@@ -76,7 +80,7 @@ func (c leaver) drain(ctx context.Context) error {
 	if hooks := c.hooks.Load(); hooks != nil {
 		hooks.BeforeLeave()
 	}
-	// A proposal that is repeated may have been carried out.
+	// UnknownMember means that an earlier attempt of this proposal succeeded.
 	_, err := c.Propose(ctx, catalog.NewLeft(c.id.ID))
 	if errors.Is(err, catalog.UnknownMember) {
 		return nil
@@ -84,14 +88,14 @@ func (c leaver) drain(ctx context.Context) error {
 	return err
 }
 
-// begin makes this node one that is leaving, once others can take its shards.
+// markLeaving marks this node as leaving, waiting until another member can accept its shards.
 func (c leaver) markLeaving(ctx context.Context) error {
 	for {
 		_, err := c.Propose(ctx, catalog.NewLeaving(c.id.ID, time.Now().UnixMilli()))
 		if !errors.Is(err, catalog.NoEligibleMember) {
 			return err
 		}
-		select { // until the others are back, or ctx ends
+		select { // Wait for another member to return.
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(pollInterval):
@@ -99,7 +103,7 @@ func (c leaver) markLeaving(ctx context.Context) error {
 	}
 }
 
-// mustStay tells whether all members are leaving, and this is the first of them that have shards.
+// mustStay reports whether no member accepts shards and no lower-numbered leaving member still has any.
 func (c leaver) mustStay() bool {
 	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
@@ -107,7 +111,7 @@ func (c leaver) mustStay() bool {
 	})
 }
 
-// watch ends a Leave that cannot succeed.
+// cancelIfStuck cancels a Leave that cannot succeed.
 func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFunc) {
 	began, timeout := time.Now(), leaveTimeout
 	if c.opts.Disk != nil {
@@ -129,7 +133,7 @@ func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 			movedAt = time.Now()
 		}
 		switch {
-		case c.opts.Disk != nil && time.Since(movedAt) > timeout: // the others have no room
+		case c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.
 			cancel(catalog.NoEligibleMember)
 		case c.noMemberRemains(time.Since(began) < timeout):
 			cancel(catalog.NoEligibleMember)
@@ -139,9 +143,10 @@ func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 	}
 }
 
-// nobodyStays tells whether all other members are leaving or have left. Then they need not wait for each other.
-// With hope, those that are down count as staying, unless this node keeps its data: then only those count that answer.
-// If it keeps the data of all, so do those count that have shards.
+// noMemberRemains reports whether all other data nodes are leaving or have left, in which case waiting for them is
+// pointless. If this node has a disk, only members that are up and responsive count as remaining. Otherwise members
+// that are down also count while countDown is set, and leaving members with shards count if this node saves the
+// cluster's data.
 func (c leaver) noMemberRemains(countDown bool) bool {
 	d := c.store.topology()
 	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
@@ -156,7 +161,7 @@ func (c leaver) noMemberRemains(countDown bool) bool {
 	})
 }
 
-// Stay ends the leaving of this node, if it has not left yet.
+// CancelLeave cancels a leave or graceful restart that has not finished.
 func (c *Cluster) CancelLeave(ctx context.Context) error {
 	c.leaving.Store(false)
 	if m, ok := c.store.selfMember(); ok && m.Restarting {
@@ -166,12 +171,12 @@ func (c *Cluster) CancelLeave(ctx context.Context) error {
 	}
 	_, err := c.Propose(ctx, catalog.NewStay(c.id.ID, time.Now().UnixMilli()))
 	if errors.Is(err, catalog.UnknownMember) {
-		return nil // the answers to its heartbeats make it join again
+		return nil // The responses to its heartbeats will make it rejoin.
 	}
 	return err
 }
 
-// Owned returns how many shards this node has.
+// ShardCount returns the number of shards for which this node is the primary.
 func (c *Cluster) ShardCount() (n int) {
 	c.store.read(func(s *catalog.State) {
 		if m := s.ByID(c.id.ID); m != nil {
@@ -181,7 +186,7 @@ func (c *Cluster) ShardCount() (n int) {
 	return n
 }
 
-// Drain makes a member give its shards to the others.
+// Drain starts moving all of member n's shards to other members.
 func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 	m, err := c.memberID(n)
 	if err != nil {
@@ -191,8 +196,8 @@ func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 	return err
 }
 
-// Forget ends the membership of a member that is down. Its shards open elsewhere,
-// empty.
+// Remove removes a member that is down from the cluster. Its shards fail over to a replica if there is one, and
+// otherwise restart empty on other members.
 func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	id, err := c.memberID(n)
 	if err != nil {
@@ -210,11 +215,11 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		}
 		switch {
 		case errors.Is(err, catalog.UnknownMember):
-			return nil // a proposal that is repeated may have been carried out
+			return nil // An earlier attempt of this proposal succeeded.
 		case !errors.Is(err, catalog.StalePlan):
 			return err
 		}
-		select { // this node may not know yet what others know
+		select { // This node's catalog state may be behind.
 		case <-ctx.Done():
 			return err
 		case <-time.After(pollInterval):
@@ -222,10 +227,11 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	}
 }
 
-// errLessSafe refuses a move: see catalog.LessSafe.
-var errReducesReplication = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
+// errReducesReplication refuses a move. See catalog.State.MoveReducesReplication.
+var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry when `troupe cluster status` shows that its replicas are in sync")
 
-// Move begins to move a shard. It waits a few seconds for the copies of a member that has just come.
+// Move starts moving a shard. If the target has just joined, it waits a few seconds for the target's replicas to be in
+// sync.
 func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber) error {
 	id, err := c.memberID(to)
 	if err != nil {
@@ -243,7 +249,7 @@ func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber)
 	}
 }
 
-// newMove returns the entry that begins to move a shard to the member with this identity.
+// newMove returns the entry that starts moving a shard to the member with the given ID.
 func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 	if shard < 0 || shard >= s.Shards() {
 		return nil, catalog.UnknownShard
@@ -255,7 +261,7 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
 }
 
-// EndMove commits or aborts a move, and tells whether the catalog has it so.
+// EndMove commits or aborts a move. It returns nil once the catalog has applied the decision.
 func (c *Cluster) EndMove(ctx context.Context, shard int, move uint64, commit bool) error {
 	e := catalog.NewMoveAbort(shard, move)
 	if commit {
@@ -265,25 +271,25 @@ func (c *Cluster) EndMove(ctx context.Context, shard int, move uint64, commit bo
 	return err
 }
 
-// SetSettings sets settings of the whole cluster, pairs of name and value.
+// SetSettings changes cluster-wide settings, given as name-value pairs.
 func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
 	_, err := c.Propose(ctx, catalog.NewSettings(pairs...))
 	return err
 }
 
-// LoadScript keeps a script in the catalog.
+// LoadScript stores a script in the catalog.
 func (c *Cluster) LoadScript(ctx context.Context, body []byte) error {
 	_, err := c.Propose(ctx, catalog.NewScriptLoad(body))
 	return err
 }
 
-// FlushScripts removes all scripts from the catalog, and returns its epoch after that.
+// FlushScripts removes all scripts from the catalog, and returns the resulting catalog epoch.
 func (c *Cluster) FlushScripts(ctx context.Context) (epoch uint64, err error) {
 	r, err := c.Propose(ctx, catalog.NewScriptFlush())
 	return r.Epoch, err
 }
 
-// Script returns the text of a script that the catalog has.
+// Script returns the body of a script that is stored in the catalog.
 func (c *Cluster) Script(sha string) (body string, ok bool) {
 	c.store.read(func(s *catalog.State) { body, ok = s.Script(sha) })
 	return body, ok
@@ -301,10 +307,10 @@ func (c *Cluster) memberID(n topology.MemberNumber) (id string, err error) {
 	return id, nil
 }
 
-// Rebalance makes the leader spread the shards at once, without the pause after a change of members. It returns
-// how many moves that takes now.
+// Rebalance asks the leader to balance the shards now, without the usual delay after a membership change. It returns
+// the number of moves in the current plan.
 func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
-	r, _ := c.Report(ctx) // a leader that does not answer is noticed below
+	r, _ := c.Report(ctx) // An unresponsive leader is detected below.
 	moves = len(r.Plan)
 	if c.raft().Status().IsLeader {
 		c.rebalanceRequested.Store(true)

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// carry ends the moves that begin, as if all data were there at once.
+// autoCommitMoves commits every move as soon as it starts, as if the data had been transferred instantly.
 func (g *group) autoCommitMoves() {
 	done := make(chan struct{})
 	var wait sync.WaitGroup
@@ -40,16 +40,15 @@ func (g *group) autoCommitMoves() {
 	}
 }
 
-// TestLeave: a node that leaves hands its shards, its vote and the leadership over,
-// and is no member any more.
+// TestLeave verifies that a leaving node hands off its shards, its vote and the leadership, and is then removed.
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	g.autoCommitMoves()
-	n := g.nodes[0] // it has all shards
+	n := g.nodes[0] // It has all of the shards.
 	if n.ShardCount() == 0 {
-		t.Fatal("the founder has no shards")
+		t.Fatal("the first node has no shards")
 	}
 	if err := n.Leave(testContext(t), false); err != nil {
 		t.Fatal(err)
@@ -69,7 +68,7 @@ func TestLeave(t *testing.T) {
 		})
 	}
 	g.waitAll("a lease", (*node).serves)
-	g.start(g.restartOptions(n, false)) // and is welcome again
+	g.start(g.restartOptions(n, false)) // It can join again.
 	g.oneCluster(3)
 }
 
@@ -77,11 +76,11 @@ func TestLastNodeCannotLeave(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	if err := g.bootstrap().Leave(testContext(t), false); !errors.Is(err, catalog.NoEligibleMember) {
-		t.Errorf("it left its shards to nobody: %v", err)
+		t.Errorf("Leave on the only node returned %v", err)
 	}
 }
 
-// TestAllLeave: nodes that all leave at once do not wait for each other.
+// TestAllLeave verifies that nodes that leave at the same time do not wait for each other.
 func TestAllLeave(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -99,7 +98,7 @@ func TestAllLeave(t *testing.T) {
 	wait.Wait()
 }
 
-// TestLeaveWithoutQuorum: who cannot hand over, as too many have crashed, ends too.
+// TestLeaveWithoutQuorum verifies that Leave gives up when too many nodes have crashed.
 func TestLeaveWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -107,12 +106,11 @@ func TestLeaveWithoutQuorum(t *testing.T) {
 	g.nodes[1].stop()
 	g.nodes[2].stop()
 	if err := g.nodes[0].Leave(testContext(t), false); !errors.Is(err, errNoLeader) {
-		t.Errorf("it left with %v", err)
+		t.Errorf("Leave returned %v", err)
 	}
 }
 
-// TestDrain: a member is emptied by another, stays for its clients, and is no member
-// any more once it has ended.
+// TestDrain verifies that a member drained by another node keeps serving its clients, and is removed once it stops.
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -120,48 +118,48 @@ func TestDrain(t *testing.T) {
 	if err := g.nodes[2].Drain(testContext(t), 1); err != nil {
 		t.Fatal(err)
 	}
-	g.waitAll("an empty node", func(n *node) bool {
+	g.waitAll("the drain to finish", func(n *node) bool {
 		d := n.Topology()
 		return shardCount(d, 1) == 0 && d.Member(1).State == topology.Leaving && !slices.Contains(d.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
-		t.Error("a node that is drained serves its clients no more")
+		t.Error("the drained node has stopped serving its clients")
 	}
 	g.nodes[0].stop()
-	g.waitAll("the others only", func(n *node) bool { return len(n.Topology().Members) == 2 })
+	g.waitAll("the drained node to be removed", func(n *node) bool { return len(n.Topology().Members) == 2 })
 }
 
-// TestForget: a member that is down can be given up, one that is up cannot.
+// TestRemove verifies that a member can be removed only while it is down.
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	by := g.nodes[2]
 	if err := by.Remove(testContext(t), 1); !errors.Is(err, catalog.NotDown) {
-		t.Fatalf("a member that is up: %v", err)
+		t.Fatalf("removing a member that is up: %v", err)
 	}
 	was := g.nodes[0].id
 	g.nodes[0].stop()
 	g.wait("down", func() bool { return by.Topology().Member(1).State == topology.Down })
-	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
+	g.wait("the node to be removed", func() bool { // The other members may briefly appear down during an election.
 		err := by.Remove(testContext(t), 1)
 		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 			t.Fatal(err)
 		}
 		return err == nil
 	})
-	g.waitAll("new owners", func(n *node) bool {
+	g.waitAll("new primaries", func(n *node) bool {
 		d := n.Topology()
 		return len(d.Members) == 2 && shardCount(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
-	g.waitAll("a group without it", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
+	g.waitAll("the node to leave the raft group", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
 	if err := by.Remove(testContext(t), 1); err == nil {
-		t.Error("a member was forgotten twice")
+		t.Error("a member was removed twice")
 	}
 }
 
-// TestForgottenComesBack: a node that was given up while it was only cut off comes
-// back by itself, as a new member.
+// TestRemovedNodeRejoins verifies that a node without a disk that was removed during a partition rejoins by itself as a
+// new member.
 func TestRemovedNodeRejoins(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -177,9 +175,9 @@ func TestRemovedNodeRejoins(t *testing.T) {
 			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
-	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })
-	g.wait("the end of its membership", func() bool { return g.leader().Remove(testContext(t), number) == nil })
-	g.wait("a group without it", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.id.RaftID) })
+	g.wait("the partitioned node to lose its leader", func() bool { return cut.raft().Status().Leader == 0 })
+	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
+	g.wait("the node to leave the raft group", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.id.RaftID) })
 	g.partition(cut, false)
 	g.oneCluster(3)
 	g.waitAll("a lease", (*node).serves)

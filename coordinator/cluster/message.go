@@ -12,25 +12,25 @@ import (
 
 // Kinds of control messages.
 const (
-	kindRaft          transport.Kind = 1 + iota // between replicas of the catalog
-	kindHeartbeat                               // to the leader
-	kindHeartbeatAck                            // from it
-	kindPropose                                 // a request, only as kindJoin: a join entry, to any member
-	kindRebalance                               // a request to the leader: to rebalance at once
-	kindLeaderPropose                           // a request to the leader: an entry to propose
-	kindReport                                  // a request to the leader: what members have reported with heartbeats
-	kindBootstrapVote                           // a request: to let the sender found the cluster
-	kindIncarnation                             // a request: which process this is, by its incarnation
-	kindLogPosition                             // a request: how long this replica's log is
-	kindRecover                                 // a request: to recover the cluster
-	kindMembership                              // a request: whether the sender is a member
-	kindRecoveryPoint                           // a request of the leader: a marks.Request
+	kindRaft          transport.Kind = 1 + iota // Raft traffic for the catalog
+	kindHeartbeat                               // member to leader
+	kindHeartbeatAck                            // leader to member
+	kindPropose                                 // request to any member: forward a join entry; used only as kindJoin
+	kindRebalance                               // request to the leader: rebalance now
+	kindLeaderPropose                           // request to the leader: propose an entry
+	kindReport                                  // request to the leader: return the members' heartbeat reports
+	kindBootstrapVote                           // request: vote for the sender to bootstrap the cluster
+	kindIncarnation                             // request: return the recipient's incarnation
+	kindLogPosition                             // request: return the term and index of the last Raft entry
+	kindRecover                                 // request: recover the cluster
+	kindMembership                              // request: check whether the sender is a member
+	kindRecoveryPoint                           // request from the leader: a recovery.Request
 )
 
-// kindBelongs is a request of a node whose cluster was recovered without its knowledge.
+// kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
 const kindCheckMembership = transport.Foreign | kindMembership
 
-// Requests of nodes that are no members yet.
+// Requests that a node may send before it is a member.
 const (
 	kindJoin      = transport.Joining | kindPropose
 	kindElect     = transport.Joining | kindBootstrapVote
@@ -39,7 +39,7 @@ const (
 
 var errMalformed = errors.New("malformed message")
 
-// raftMessage is a message between replicas, with the numbers of both.
+// raftMessage prefixes a Raft message with the Raft IDs of its sender and recipient.
 func raftMessage(from, to uint64, msg []byte) []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 16+len(msg)), from)
 	b = binary.LittleEndian.AppendUint64(b, to)
@@ -53,7 +53,7 @@ func parseRaft(b []byte) (from, to uint64, msg []byte, err error) {
 	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), b[16:], nil
 }
 
-// decoder reads numbers and short texts. A missing one is 0, and an error.
+// decoder reads varints and short strings. After an error it returns zero values, and finish reports the error.
 type decoder struct {
 	b   []byte
 	bad bool
@@ -69,7 +69,7 @@ func (d *decoder) uint() uint64 {
 	return v
 }
 
-// number reads a count of something, which fits into an int64.
+// count reads a non-negative number that fits in an int64.
 func (d *decoder) count() int64 {
 	v := d.uint()
 	if v > 1<<62 {
@@ -79,7 +79,7 @@ func (d *decoder) count() int64 {
 	return int64(v)
 }
 
-// below reads a number that is less than the limit.
+// below reads a number that must be less than limit.
 func (d *decoder) below(limit int) int {
 	v := d.uint()
 	if v >= uint64(limit) {
@@ -104,7 +104,7 @@ func (d *decoder) text(limit int) string {
 	return s
 }
 
-// end returns the error, if there was one. The rest of the message is from a later version, and ignored.
+// finish returns errMalformed if decoding failed. Trailing bytes are ignored, so that later versions can add fields.
 func (d *decoder) finish() error {
 	if d.bad {
 		return errMalformed
@@ -112,7 +112,7 @@ func (d *decoder) finish() error {
 	return nil
 }
 
-// heartbeat is what a node says of itself.
+// heartbeat is a node's lease request and status report.
 type heartbeat struct {
 	seq               uint64
 	loads             []catalog.ShardLoad
@@ -160,7 +160,7 @@ func appendStallText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// maxPhase bounds the name of a move's phase.
+// maxPhase limits the length of a move's phase name.
 const maxPhase = 32
 
 func appendMoves(b []byte, moves []Move) []byte {
@@ -188,11 +188,11 @@ func (d *decoder) moves() (moves []Move) {
 	return moves
 }
 
-// beatAck answers a heartbeat.
+// heartbeatAck is the leader's response to a heartbeat.
 type heartbeatAck struct {
 	seq      uint64
 	response catalog.HeartbeatResponse
-	epoch    uint64 // of the catalog when it was given
+	epoch    uint64 // the catalog epoch at the time of the response
 }
 
 func (a *heartbeatAck) encode() []byte {
@@ -223,7 +223,7 @@ func parseResult(b []byte) (catalog.Result, error) {
 	return r, d.finish()
 }
 
-// encode encodes a report. A number that is not known is written as 0, any other plus one.
+// encode serializes a report. Key counts are offset by one, so that Unknown is encoded as 0.
 func (r *Report) encode() []byte {
 	b := binary.AppendUvarint(nil, uint64(len(r.Heartbeats)))
 	for _, h := range r.Heartbeats {

@@ -33,8 +33,8 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestBadMessages: whatever comes is refused or read, what is cut short is refused, and what a later version
-// says more is passed over.
+// TestBadMessages verifies that arbitrary input never causes a panic, that truncated messages are rejected, and that
+// trailing fields from a later version are ignored.
 func TestBadMessages(t *testing.T) {
 	parsers := map[string]func([]byte) error{
 		"heartbeat": func(b []byte) error { _, err := parseHeartbeat(b); return err },
@@ -52,19 +52,19 @@ func TestBadMessages(t *testing.T) {
 	for name, parse := range parsers {
 		for n := range complete[name] {
 			if parse(complete[name][:n]) == nil {
-				t.Errorf("%s: the first %d bytes of %d were taken", name, n, len(complete[name]))
+				t.Errorf("%s: accepted the first %d of %d bytes", name, n, len(complete[name]))
 			}
 		}
 		if err := parse(append(complete[name], 0)); err != nil {
-			t.Errorf("%s of a later version: %v", name, err)
+			t.Errorf("%s with trailing bytes: %v", name, err)
 		}
 		rapid.Check(t, func(t *rapid.T) { _ = parse(rapid.SliceOfN(rapid.Byte(), 0, 64).Draw(t, "bytes")) })
 	}
 	if _, _, _, err := parseRaft(make([]byte, 15)); err == nil {
-		t.Error("a message without numbers was taken")
+		t.Error("a raft message without IDs was accepted")
 	}
 	long := heartbeat{seq: 1, moves: []Move{{Phase: string(make([]byte, 99))}}}
 	if got, err := parseHeartbeat(long.encode()); err != nil || len(got.moves[0].Phase) != maxPhase {
-		t.Errorf("a phase of %d bytes, %v", len(got.moves[0].Phase), err)
+		t.Errorf("phase has %d bytes, error %v", len(got.moves[0].Phase), err)
 	}
 }

@@ -12,18 +12,18 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A name belongs to one node. A node that starts with the name of another is refused as long as that answers. A
-// silent one may still serve its shards for a moment, or come back with them. So the new node waits until the
-// catalog's leader has called it down.
+// Node names are unique. A node that starts with another node's name is refused as long as that node responds. An
+// unresponsive node may still serve its shards briefly, or return with them, so the new node waits until the catalog's
+// leader has marked it down.
 
-// namePatience is how long a process may take to answer that it still runs. That is longer than on a busy
-// machine, as it would lose its membership and its data.
+// nameCheckTimeout is how long a process has to confirm that it is still running. It allows for a busy machine, because
+// a process that misses it can lose its membership and its data.
 const nameCheckTimeout = time.Second
 
-// errNameTaken ends the start of a node.
+// nameTakenError aborts the start of a node whose name is in use.
 type nameTakenError struct{ name, addr string }
 
-// nameTaken returns an errNameTaken if gossip has another node with this name.
+// newNameTakenError returns a nameTakenError, with the other node's address if gossip knows it.
 func (c *Cluster) newNameTakenError() error {
 	e := &nameTakenError{c.opts.Name, "another address"}
 	if other := c.membership.ConflictingNode(); other != nil {
@@ -33,11 +33,11 @@ func (c *Cluster) newNameTakenError() error {
 }
 
 func (e *nameTakenError) Error() string {
-	return fmt.Sprintf("node %s runs already, at %s: give this one another --name, and its own --dir if it has any", e.name, e.addr)
+	return fmt.Sprintf("node %s is already running at %s: start this node with a different --name and, if it uses one, a different --dir", e.name, e.addr)
 }
 
-// watchName ends the start of this node if gossip has another one with its name, and that answers. Of two that
-// start at the same time the later one ends.
+// watchName aborts startup if gossip finds a responsive node with the same name. If two such nodes start at about the
+// same time, the later one gives up.
 func (c *Cluster) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -58,7 +58,7 @@ func (c *Cluster) watchName(ctx context.Context, cancel context.CancelCauseFunc)
 	}
 }
 
-// runs tells whether the process with this incarnation answers at the address.
+// isRunning reports whether the given incarnation responds at addr.
 func (c *Cluster) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
 	defer cancel()
@@ -67,9 +67,10 @@ func (c *Cluster) isRunning(ctx context.Context, addr string, incarnation uint64
 	return err == nil && d.uint() == incarnation
 }
 
-// vacant tells, at the catalog's leader, whether a node that joins may have the identity or the name that it
-// asks for. It returns catalog.NameTaken if another process has it and answers, or an error that says what the
-// node has to wait for. If the node has the port of the last process, on the same machine, that has ended.
+// checkNameAvailable runs on the leader, and checks that a joining node may use the ID and name that it requests. It
+// returns catalog.NameTaken if a responsive process has either, or an error that tells the operator what to do. If the
+// joiner holds the previous incarnation's port on this machine, that incarnation must have ended, and join is updated
+// to say so.
 func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
 	var existing topology.Member
 	joiner := join.GetMember()
@@ -88,9 +89,7 @@ func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.Catalog
 	case existing.Incarnation == c.incarnation, !restarted && existing.ID != c.id.ID && c.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
-		return fmt.Errorf("the name %s is that of a node which does not answer, and was at %s: if it is gone for good, "+
-			"end its membership with `troupe cluster remove %[1]s --host HOST --port PORT` against a member; "+
-			"else give this node another --name", existing.Name, addr)
+		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this node with a different --name", existing.Name, addr)
 	case restarted && c.opts.OnLoopback():
 		join.Ended = existing.Incarnation
 	}

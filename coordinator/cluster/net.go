@@ -17,7 +17,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// startTransport listens for control messages, on the configured port or the next free one.
+// startTransport opens the control port, which is either the configured port or the first free one in the default
+// range.
 func (c *Cluster) startTransport() error {
 	first, tries := c.opts.ActorPort, 1
 	if first == 0 {
@@ -25,7 +26,7 @@ func (c *Cluster) startTransport() error {
 	}
 	id := c.id.ID
 	for port := first; port < first+tries; port++ {
-		// Proto.Actor is slow to report that a port is taken, so this checks it first.
+		// Check the port first, because Proto.Actor is slow to report that it is in use.
 		l, err := net.Listen("tcp", net.JoinHostPort(c.opts.Bind, strconv.Itoa(port)))
 		if err == nil {
 			l.Close()
@@ -46,12 +47,12 @@ func (c *Cluster) startTransport() error {
 		}
 	}
 	if tries == 1 {
-		return fmt.Errorf("port %d is taken: give another one with --actor-port", first)
+		return fmt.Errorf("port %d is in use: choose another with --actor-port", first)
 	}
-	return fmt.Errorf("none of the ports %d to %d is free: give one that is with --actor-port", first, first+tries-1)
+	return fmt.Errorf("no free port in the range %d to %d: choose one with --actor-port", first, first+tries-1)
 }
 
-// handle answers requests of others.
+// registerHandlers registers the handlers for requests from other nodes.
 func (c *Cluster) registerHandlers() {
 	c.transport.HandleRequest(kindJoin, c.handleJoin)
 	c.transport.HandleRequest(kindLeaderPropose, c.handlePropose)
@@ -92,27 +93,29 @@ func (c *Cluster) startMembership() error {
 	switch {
 	case err == nil:
 		return nil
-	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && c.opts.GossipPort != 0: // serf keeps only the text of the error
-		return fmt.Errorf("port %d is taken: give another one with --gossip-port", c.opts.GossipPort)
+	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && c.opts.GossipPort != 0:
+		// Serf preserves only the error's text.
+		return fmt.Errorf("port %d is in use: choose another with --gossip-port", c.opts.GossipPort)
 	}
 	return fmt.Errorf("listen for gossip (--gossip-port): %w", err)
 }
 
-// addressBook has the nodes' addresses, and whether they answer, from gossip.
+// addressBook caches the nodes' addresses and liveness from gossip.
 type addressBook struct {
 	mu      sync.Mutex
-	entries map[string]membership.Member // by identity
-	// addrs has the addresses of replicas without a member, from their messages.
+	entries map[string]membership.Member // by node ID
+	// addrs maps Raft IDs to the addresses that their messages came from, for nodes that the local catalog does not
+	// list.
 	addrs map[uint64]string
 }
 
-// maxAddrs bounds addrs.
+// maxAddrs limits the size of addressBook.addrs.
 const maxAddrs = 256
 
 func (p *addressBook) update(all []membership.Member) {
 	entries := make(map[string]membership.Member, len(all))
 	for _, m := range all {
-		// Of two nodes with one identity, the one that answers counts.
+		// If two nodes have the same ID, prefer the live one.
 		if was, ok := entries[m.ID]; !ok || was.Status != membership.Alive {
 			entries[m.ID] = m
 		}
@@ -122,7 +125,7 @@ func (p *addressBook) update(all []membership.Member) {
 	p.mu.Unlock()
 }
 
-// of returns what is known of a node.
+// lookup returns the gossip record of a node.
 func (p *addressBook) lookup(id string) (m membership.Member, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,19 +133,19 @@ func (p *addressBook) lookup(id string) (m membership.Member, ok bool) {
 	return m, ok
 }
 
-// alive tells whether a node answers.
+// alive reports whether gossip considers a node alive.
 func (p *addressBook) alive(id string) bool {
 	m, ok := p.lookup(id)
 	return ok && m.Status == membership.Alive
 }
 
-// gone tells whether a node does not answer any more, or has left. An unknown one is not gone.
+// unresponsive reports whether a node has failed or left. It is false for an unknown node.
 func (p *addressBook) unresponsive(id string) bool {
 	m, ok := p.lookup(id)
 	return ok && m.Status != membership.Alive
 }
 
-// left tells whether a node has left.
+// left reports whether a node has announced its departure.
 func (p *addressBook) left(id string) bool {
 	m, ok := p.lookup(id)
 	return ok && m.Status == membership.Left
@@ -163,8 +166,8 @@ func (p *addressBook) raftAddr(raftID uint64) string {
 	return p.addrs[raftID]
 }
 
-// actorAddr returns the address for control messages to a member. Gossip knows it before the catalog, which may
-// have that of an earlier process.
+// actorAddr returns a member's control address. It prefers gossip after a restart, because the catalog may still have
+// the previous incarnation's address.
 func (c *Cluster) actorAddr(m *topology.Member) string {
 	host, port := m.Host, m.ActorPort
 	if node, ok := c.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
@@ -176,7 +179,7 @@ func (c *Cluster) actorAddr(m *topology.Member) string {
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// raftAddr returns the address of a replica, "": not known.
+// raftAddr returns the control address for a Raft ID, or "" if it is unknown.
 func (c *Cluster) raftAddr(id uint64) (addr string) {
 	if id == 0 {
 		return ""
@@ -192,7 +195,7 @@ func (c *Cluster) raftAddr(id uint64) (addr string) {
 	return addr
 }
 
-// leaderAddr returns the address of the catalog's leader, "": not known, or this node.
+// leaderAddr returns the control address of the catalog's leader, or "" if the leader is unknown or is this node.
 func (c *Cluster) leaderAddr() string {
 	r := c.raft()
 	if r == nil {
@@ -213,7 +216,7 @@ func (c *Cluster) sendRaft(from, to uint64, msg []byte) {
 func (c *Cluster) handleRaft(from transport.From, payload []byte) {
 	sender, to, msg, err := parseRaft(payload)
 	if err != nil {
-		c.opts.Logger.Warn("refused a message of the catalog", "from", from.Address, "error", err)
+		c.opts.Logger.Warn("invalid raft message", "from", from.Address, "error", err)
 		return
 	}
 	c.nodes.setRaftAddr(sender, from.Address)
@@ -222,7 +225,8 @@ func (c *Cluster) handleRaft(from transport.From, payload []byte) {
 	}
 }
 
-// known returns the members' addresses in the catalog, as gossip may have forgotten some.
+// memberAddrs returns the other members' gossip addresses according to the catalog, because gossip may have forgotten
+// some.
 func (c *Cluster) memberAddrs() (addrs []string) {
 	if d := c.store.topology(); d != nil {
 		for i := range d.Members {

@@ -2,5 +2,5 @@
 
 package cluster
 
-// atOnce is how many tests run at a time: what they do is wait.
+// parallelTests is the number of tests that run concurrently. It is high because they mostly wait.
 const parallelTests = "12"

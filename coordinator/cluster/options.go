@@ -19,25 +19,25 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
-// Options are the options of Start.
+// Options configures Start.
 type Options struct {
-	// Name is the node's own in the cluster, Cluster the cluster's.
+	// Name is the node's name, which must be unique in the cluster. Cluster is the cluster's name.
 	Name, Cluster, Zone string
-	// Bind is the address that the node's own ports listen on, Host the one at which
-	// others reach it.
+	// Bind is the address that the gossip and control ports listen on. Host is the address at which other nodes reach
+	// this one.
 	Bind, Host string
-	// The node listens on ClientPort, SlotsPort and StreamPort already. For the others, 0 is the next free port
-	// from the usual one on.
+	// The caller must already be listening on ClientPort, ClusterModePort and PeerPort. For GossipPort and ActorPort, 0
+	// selects the first free port in the default range.
 	ClientPort, PeerPort, GossipPort, ActorPort int
 	topology.Endpoints
-	// Commands has the numbers of the commands that the node knows, see command.Table.Numbers.
+	// Commands is a bitmap of the command numbers that the node supports. See command.Table.NumberSet.
 	Commands string
 	Storage
-	// Join has addresses of nodes to join. With these, Expect is how many nodes must be up to found a cluster;
-	// 0: this node never founds one.
+	// Join lists the addresses of nodes to join. With Join set, Expect is the number of nodes that must be up to
+	// bootstrap a cluster, or 0 if this node should never bootstrap one.
 	Join   []string
 	Expect int
-	// Discoverable lets other nodes on this machine find this one although its GossipPort is fixed.
+	// Discoverable lets other nodes on this machine find this one even though its GossipPort is fixed.
 	Discoverable bool
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
 	Secret auth.Secret
@@ -45,59 +45,61 @@ type Options struct {
 	BootstrapOptions
 	System *system.System
 	Logger *slog.Logger
-	// Progress is called with a text that says what the node waits for.
+	// Progress receives a description of what the node is waiting for during Start.
 	Progress func(w PendingNode, what string)
 
-	basePort int // where gossip ports begin, 0: where they usually do
+	basePort int // first discovery port, or 0 for the default
 }
 
-// Storage is what outlives the node's process.
+// Storage describes the state that survives a restart.
 type Storage struct {
-	// Dir is the directory for the node's identity and its log of the catalog, "": both are lost with the process.
+	// Dir is the directory for the node's identity and catalog log. If it is empty, both are kept in memory.
 	Dir string
-	// Disk has the data of the node's shards, nil: it is lost with the process. A node with a Disk has a Dir.
+	// Disk persists the node's shards. If it is nil, they are lost when the process stops. Disk requires Dir.
 	Disk Disk
 }
 
-// Disk is what a node that joins says of the data that it has from its last process.
+// Disk gives a joining node access to the shard data that its previous incarnation left behind.
 type Disk interface {
-	// ID is the random number of the folder with the data, so that an empty one is told from it; not 0.
+	// ID returns the random, nonzero ID of the data directory, which distinguishes it from an empty one.
 	ID() uint64
-	// Kept returns what is there now, at most one of each shard.
+	// StoredShards returns the shards that are currently on disk, each at most once.
 	StoredShards() []topology.StoredShard
-	// SetAside moves everything out of the way, as the cluster has given it up, and returns where to. From then on
-	// the disk is another one, which is empty. It is called before the node has shards.
+	// MoveAside moves data that the cluster has abandoned out of the way, and returns its new location. The disk is
+	// then empty and has a new ID. MoveAside is called before any shard is opened.
 	MoveAside() (where string, err error)
-	// Restart returns what the disk knows of the end of the last process.
+	// RestartInfo returns what the disk records about how the previous incarnation ended.
 	RestartInfo() catalog.RestartInfo
-	// Rewind gives up what the log has after a position. It is called before the node has shards.
+	// Truncate discards the log after position. It is called before any shard is opened.
 	Truncate(position uint64) error
-	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed
-	// them over. It is called before the node has shards.
+	// ClaimSwitchoverShards adds shards to the stored ones, at the given epochs, if they are in the disk's replica of
+	// the incarnation that handed them off. It is called before any shard is opened.
 	ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error
 }
 
-// Founding is what a cluster has that this node founds.
+// BootstrapOptions controls whether and how this node creates a new cluster.
 type BootstrapOptions struct {
-	// Witness: the node founds none. It votes in the one that it joins, and never has shards.
+	// Witness makes the node a voter that never holds shards. A witness never bootstraps a cluster.
 	Witness bool
 	// Isolated makes the node a cluster of its own: it joins no other node, and no other node can join it.
 	Isolated bool
-	// Shards is how many shards it has.
+	// Shards is the number of shards in a new cluster.
 	Shards int
-	// Settings are pairs of name and value. A cluster that this node joins must have them, too: else Start
-	// returns catalog.SettingDiffers or SettingMissing.
+	// Settings holds name-value pairs. If the node joins an existing cluster whose values differ, Start returns
+	// catalog.SettingDiffers or catalog.SettingMissing.
 	Settings []string
-	// Begins returns further settings of a cluster that this node bootstraps. It is called after Prepare, and may be nil.
+	// InitialSettings returns additional settings for a cluster that this node bootstraps. It is called after Prepare,
+	// and may be nil.
 	InitialSettings func() []string
-	// Prepare is called before this node founds a cluster, while other nodes wait for that, or comes back to one in
-	// which it is alone, with nothing on its Disk. epochs are those of the shards, and it tells whether they begin with
-	// data that it has. It is also called before the node joins others, without epochs. If it fails, so does Start.
-	// nil: there is nothing to prepare.
+	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
+	//
+	// epochs holds the shard epochs if the node is about to bootstrap, while other nodes wait, or is returning as the
+	// only member with nothing on its Disk. Prepare then reports whether the shards start with data that it has loaded.
+	// In all other cases epochs is nil.
 	Prepare func(ctx context.Context, epochs []uint64) (brought bool, err error)
 }
 
-// initialSettings returns the result of Begins.
+// extraSettings returns the result of InitialSettings, if that is set.
 func (f *BootstrapOptions) extraSettings() []string {
 	if f.InitialSettings == nil {
 		return nil
@@ -105,37 +107,39 @@ func (f *BootstrapOptions) extraSettings() []string {
 	return f.InitialSettings()
 }
 
-// Hooks are called when the catalog changes. Each is called from one goroutine at a time. Any of them may be nil.
+// Hooks connects the rest of the node to the cluster. Calls to one hook do not overlap unless noted. Any hook may be
+// nil.
 type Hooks struct {
-	// Follow gets a newer directory; it may miss some between. The leader and the voters in it may be out of
-	// date: see Cluster.Directory.
+	// TopologyChanged receives each newer topology, though intermediate ones may be skipped. Its leader and voters may
+	// be out of date; Cluster.Topology returns the current ones.
 	TopologyChanged func(*topology.Topology)
-	// Suspect gets whether a member is suspected to be down.
+	// Suspect is called when a member becomes, or stops being, suspected of being down.
 	Suspect func(n topology.MemberNumber, suspected bool)
-	// Serve gets the time until which the node may serve its shards, by clock.Now.
+	// LeaseChanged receives the time until which the node may serve its shards, as measured by clock.Now.
 	LeaseChanged func(until time.Duration)
-	// Loads returns the sizes of this node's shards, Moves how far its moves of shards to others have come.
+	// Loads returns the loads of this node's shards, and Moves returns the progress of its outgoing shard moves.
 	Loads func() []catalog.ShardLoad
 	Moves func() []Move
 	// Stall reports whether an event loop or shard of this node is blocked. Calls may overlap.
 	Stall func() Stall
-	// Settings gets the cluster's settings at first, and when they have changed.
+	// Settings receives the cluster's settings initially and after each change.
 	Settings func(pairs []string)
-	// Functions gets the libraries of functions with each newer directory, before a lease counts that was given after it.
+	// Functions receives the function libraries with each newer topology, before any lease granted at that epoch takes
+	// effect.
 	Functions func(*catalog.Functions)
-	// Flushed is called when all scripts are to be dropped.
+	// ScriptsFlushed is called when all cached scripts must be dropped.
 	ScriptsFlushed func()
-	// Deposed is called, once, when another process has taken over what this one had, as it did not answer. This one's
-	// part in the cluster is over, and its member may join with another process.
+	// Superseded is called once, when the cluster has moved on without this incarnation, typically after a failover.
+	// The incarnation must not serve again, but the member may rejoin as a new one.
 	Superseded func()
-	// Farewell is called when a node that leaves has no shards any more, before its membership ends. It should
-	// wait for the end of the node's sagas.
+	// BeforeLeave is called when a leaving node has no shards left, just before it is removed. It should wait for the
+	// node's sagas to finish.
 	BeforeLeave func()
-	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
+	// RecoveryPoint handles the leader's requests while it takes a recovery point. Calls may overlap.
 	RecoveryPoint func(context.Context, recovery.Request) (recovery.Response, error)
 }
 
-// complete replaces nil by functions that do nothing.
+// setDefaults replaces nil hooks with functions that do nothing.
 func (h *Hooks) setDefaults() {
 	if h.TopologyChanged == nil {
 		h.TopologyChanged = func(*topology.Topology) {}
@@ -172,33 +176,33 @@ func (h *Hooks) setDefaults() {
 	}
 }
 
-// A node without a fixed port for control messages takes the next free one of these. They lie below the discovery
-// ports, so they never take a port that another node derives from a usual client port.
+// A node without a fixed control port uses the first free port in this range. The range lies below the discovery ports,
+// so it never collides with a port that another node derives from a typical client port.
 const (
 	firstActorPort = membership.DiscoveryPort - actorPortSpan
 	actorPortSpan  = 64
 )
 
-var errExpect = errors.New("--bootstrap-expect needs --join, the addresses of the nodes that are expected")
+var errExpect = errors.New("--bootstrap-expect requires --join with the addresses of the expected nodes")
 
 func (o *Options) check() error {
 	switch {
 	case o.Expect > 0 && len(o.Join) == 0:
 		return errExpect
 	case o.Expect < 0 || o.Expect > topology.MaxMembers:
-		return fmt.Errorf("--bootstrap-expect %d: a cluster has 1 to %d nodes", o.Expect, topology.MaxMembers)
+		return fmt.Errorf("invalid --bootstrap-expect %d: a cluster has 1 to %d nodes", o.Expect, topology.MaxMembers)
 	}
 	if o.Shards < 1 || o.Shards > catalog.MaxShards {
-		return fmt.Errorf("%d shards: a cluster has 1 to %d", o.Shards, catalog.MaxShards)
+		return fmt.Errorf("cannot use %d shards: the number must be between 1 and %d", o.Shards, catalog.MaxShards)
 	}
-	if o.Isolated { // It stays off the discovery ports, where other nodes would warn that its secret differs.
+	if o.Isolated { // Stay off the discovery ports, where other nodes would warn about a different secret.
 		o.basePort = cmp.Or(o.basePort, firstActorPort-membership.PortSpan)
 	}
 	o.Name = cmp.Or(o.Name, nodeName(o.Host, o.ClientPort))
 	return nil
 }
 
-// nodeName returns the default name of a node. A node that is started again on the same port is the same node.
+// nodeName returns a node's default name. A node that restarts on the same host and port therefore keeps its name.
 func nodeName(host string, port int) string {
 	clean := strings.Map(func(r rune) rune {
 		if r == ':' || r == '%' {
@@ -209,7 +213,7 @@ func nodeName(host string, port int) string {
 	return fmt.Sprintf("%s-%d", clean, port)
 }
 
-// OnLoopback tells whether the node's traffic to other nodes stays on the machine.
+// OnLoopback reports whether the node's traffic to other nodes stays on this machine.
 func (o *Options) OnLoopback() bool {
 	ip := net.ParseIP(o.Host)
 	return ip != nil && ip.IsLoopback() || o.Host == "localhost"

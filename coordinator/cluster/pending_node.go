@@ -7,12 +7,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Waiting is a node that is no member yet. If it was one before, an operator can see whom it waits for, and make it go on
-// without them.
+// PendingNode is a handle to a node that has not finished joining. If the node was a member before, an operator can use
+// it to see which nodes are missing and to recover the cluster without them.
 type PendingNode struct{ c *Cluster }
 
-// Directory returns the catalog as the node's last process knew it, nil: it knew none. If that is lost, it has what can be
-// told from the disk.
+// Topology returns the catalog as the previous incarnation last knew it, or nil if it knew none. If the catalog log is
+// lost, the result is reconstructed from the disk.
 func (w PendingNode) Topology() *topology.Topology {
 	if !w.c.isOrphan() {
 		return w.c.Topology()
@@ -31,18 +31,19 @@ func (w PendingNode) Topology() *topology.Topology {
 	return d
 }
 
-// Missing returns what Recover would give up.
+// Missing returns what Recover would abandon.
 func (w PendingNode) Missing() Missing {
 	if w.c.isOrphan() {
-		return Missing{Nodes: []string{"all others that there were"}, Shards: w.c.id.Shards - len(w.c.storedShards()), Keys: Unknown}
+		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.id.Shards - len(w.c.storedShards()), Keys: Unknown}
 	}
 	return w.c.Missing()
 }
 
-// Recover makes the cluster go on without the nodes that are not up. Their data is given up.
+// Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
+// lost.
 func (w PendingNode) Recover(ctx context.Context) error { return w.c.Recover(ctx) }
 
-// Settings returns the cluster's settings, pairs of name and value.
+// Settings returns the cluster's settings as name-value pairs.
 func (w PendingNode) Settings() (pairs []string) {
 	w.c.store.read(func(s *catalog.State) {
 		s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })

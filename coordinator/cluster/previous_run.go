@@ -11,19 +11,20 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// This member's last process may still run, cut off from the others, and serve until its lease ends. So the
-// catalog accepts the new one only when the old one is down, or has certainly ended.
+// A member's previous incarnation may still be running behind a network partition, and may serve until its lease
+// expires. The catalog therefore admits a new incarnation only when the previous one is marked down or is known to have
+// ended.
 
-// processFile names the last process that had the lock on the node's directory.
+// processFile records the last incarnation that held the lock on the node's directory.
 const processFile = "incarnation.json"
 
 type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`
-	Boot        string `json:"boot"` // of the machine: after another one the lock proves nothing
+	Boot        string `json:"boot"` // the machine's boot ID; the lock proves nothing if it differs
 }
 
-// begin records that this process has the directory. It returns the incarnation of the process that had it
-// before if that has certainly ended, else 0.
+// recordIncarnation records that this incarnation holds the directory. It returns the incarnation that held it before
+// if that one is known to have ended, and 0 otherwise.
 func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error) {
 	if h.dir == "" {
 		return 0, nil
@@ -46,17 +47,17 @@ func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error
 	return ended, nil
 }
 
-// before is what a node knows of its member's last process.
+// previousRun is what a node knows about its member's previous incarnation.
 type previousRun struct {
-	ended          uint64    // its incarnation, if it has certainly ended
-	exclusiveSince time.Time // when this process had the lock or the port, which only one can have
-	// brought: its shards begin with data that it had saved elsewhere than on a Disk.
+	ended          uint64    // the previous incarnation, if it is known to have ended
+	exclusiveSince time.Time // when this process acquired the directory lock and the port, which are exclusive
+	// restoredData is set if the node's shards start with data that was saved somewhere other than on a Disk.
 	restoredData bool
 	tenure       catalog.LeaderTenure
 }
 
-// lastEnded returns the incarnation of this member's last process if that has certainly ended, or can have no
-// lease any more, as this node has led for so long that no other could have renewed it. Else it returns 0.
+// endedIncarnation returns this member's previous incarnation if it is known to have ended, or if this node has been
+// the leader for so long that any lease it held must have expired. Otherwise it returns 0.
 func (c *Cluster) endedIncarnation() uint64 {
 	st := c.raft().Status()
 	m, ok := c.store.selfMember()

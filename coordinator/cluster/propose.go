@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	// proposeAgain is the time to the next attempt if there is no leader.
+	// proposeRetryInterval is the delay before a failed proposal is retried.
 	proposeRetryInterval = 100 * time.Millisecond
-	// proposePatience bounds one attempt.
+	// proposeTimeout limits a single attempt.
 	proposeTimeout = 2 * time.Second
 )
 
-// errNoLeader: the catalog has no leader now, or it cannot be reached.
-var errNoLeader = errors.New("the catalog has no leader: most of the nodes that vote must be up")
+// errNoLeader means that the catalog has no leader, or that the leader is unreachable.
+var errNoLeader = errors.New("the catalog has no leader: a majority of the voters must be up")
 
 var errStopped = errors.New("the node is stopping")
 
-// Propose makes the catalog carry out an entry, wherever its leader is. It tries again until ctx ends: an entry
-// that arrives twice does no harm, as it names the state that it is for. A refusal is an error.
+// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, which is safe
+// because each entry names the state that it applies to. A refusal is returned as an error.
 func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if len(e.Encode()) > catalog.MaxEntry {
 		return catalog.Result{}, catalog.TooLarge
@@ -67,19 +67,20 @@ func (c *Cluster) proposeAt(ctx context.Context, addr string, kind transport.Kin
 	return parseResult(b)
 }
 
-// proposeHere proposes at this replica, which leads.
+// proposeLocally proposes an entry on this node, which must be the leader.
 func (c *Cluster) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if first, refused := c.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if first != nil {
 		if r, err := c.proposeLocally(ctx, first); err != nil {
 			return catalog.Result{}, err
-		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil { // the shards would open empty, though there is a copy
+		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil {
+			// The shards would restart empty even though a replica exists.
 			return catalog.Result{Refused: catalog.FailoverPending}, nil
 		}
 	}
 	if _, unchanged := c.preview(e); unchanged {
-		// The answer is only valid if this replica still leads and has applied everything that is committed.
+		// The preview is valid only once this node has applied everything that is committed.
 		if err := c.raft().ReadIndex(ctx); err != nil {
 			return catalog.Result{}, err
 		}
@@ -97,18 +98,18 @@ func (c *Cluster) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog
 	case r := <-wait:
 		return r, nil
 	default:
-		return catalog.Result{}, consensus.ErrUnknown // the entry came with a snapshot
+		return catalog.Result{}, consensus.ErrUnknown // The entry was applied as part of a snapshot.
 	}
 }
 
-// preview is catalog.State.Preview for this node's replica.
+// preview calls catalog.State.Preview on the local state.
 func (c *Cluster) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
 	c.store.read(func(s *catalog.State) { r, unchanged = s.Preview(e) })
 	return r, unchanged
 }
 
-// CatalogLog returns the index of the last entry that this node has applied, and the bytes of the applied entries that
-// it still holds.
+// CatalogLog returns the index of the last entry that this node has applied, and the size in bytes of the applied
+// entries that are still in its log.
 func (c *Cluster) CatalogLog() (index, bytes uint64) {
 	r := c.raft()
 	if r == nil {
@@ -126,8 +127,8 @@ func isOwnJoin(from transport.From, e *catalog.Entry) bool {
 	return m != nil && string(m.GetId()) == from.ID && m.GetIncarnation() == from.Incarnation
 }
 
-// joinRequested answers a node that wants to join and may not know the leader. The entry is checked here, because the
-// leader takes a forwarded entry for this member's own.
+// handleJoin receives a join from a node that may not know the leader. It validates the entry itself, because the
+// leader treats a forwarded entry as this member's own.
 func (c *Cluster) handleJoin(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	e, err := troupev1.DecodeCatalogEntry(payload)
 	if err != nil {
@@ -142,7 +143,7 @@ func (c *Cluster) handleJoin(ctx context.Context, from transport.From, payload [
 	return c.handlePropose(ctx, from, payload)
 }
 
-// decided answers a proposal that is for the leader.
+// handlePropose receives a proposal that is addressed to the leader.
 func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	if r := c.raft(); r == nil || !r.Status().IsLeader {
 		return nil, errNoLeader
@@ -154,13 +155,14 @@ func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payloa
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
 		*troupev1.CatalogEntry_Failover, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
-		return nil, errMalformed // only the leader itself may propose it
+		return nil, errMalformed // Only the leader itself may propose these.
 	}
 	isMember := false
 	c.store.read(func(s *catalog.State) { isMember = s.ByID(from.ID) != nil })
 	switch {
 	case isMember || isOwnJoin(from, e):
-	case e.GetJoin() != nil: // A removed node has forwarded it. An error, unlike a refusal, lets the joiner try another.
+	case e.GetJoin() != nil:
+		// A removed node forwarded it. An error, unlike a refusal, lets the joiner try another node.
 		return nil, errNotOwnJoin
 	default:
 		return encodeResult(catalog.Result{Refused: catalog.UnknownMember}), nil
@@ -171,7 +173,8 @@ func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payloa
 		} else if err != nil {
 			return nil, err
 		}
-		// The leader usually knows better than the node itself what is lost with the last process. The last count wins.
+		// The leader usually has better key counts for the previous incarnation than the node itself. They are
+		// appended, and later counts take precedence.
 		join.At = time.Now().UnixMilli()
 		c.addKeyCounts(join)
 	}
@@ -182,7 +185,7 @@ func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payloa
 	return encodeResult(r), nil
 }
 
-// addKeys adds to the entry how many keys the shards of a node that comes back had.
+// addKeyCounts adds the last reported key counts of a returning member's shards to its join entry.
 func (c *Cluster) addKeyCounts(join *troupev1.CatalogJoin) {
 	c.store.read(func(s *catalog.State) {
 		m := s.ByID(string(join.GetMember().GetId()))
@@ -197,7 +200,8 @@ func (c *Cluster) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
-// SwapSettings sets the settings after if the cluster has the settings before, both pairs of name and value.
+// SwapSettings applies the settings in after if the cluster currently has those in before, and reports whether it did.
+// Both hold name-value pairs.
 func (c *Cluster) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
 	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
 		return false, nil

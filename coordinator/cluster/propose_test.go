@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A process that has the cluster secret but is not a member can propose nothing except its own join, whether it asks
-// the leader or a member that would forward the request.
+// TestNonMemberProposesOnlyItsOwnJoin verifies that a non-member with the cluster secret can propose nothing but its
+// own join, whether it contacts the leader or a member that would forward the request.
 func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)

@@ -2,6 +2,5 @@
 
 package cluster
 
-// atOnce is how many tests run at a time: what they do is wait, unless the race
-// detector makes work of it.
+// parallelTests is the number of tests that run concurrently. It is low because the race detector makes them CPU-bound.
 const parallelTests = "3"

@@ -14,31 +14,30 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A cluster that has lost most of its catalog's voters for good can agree on nothing any more, not even to
-// forget them. An operator can make it go on with the nodes that are left. The one with the longest log founds
-// a new group of the catalog, alone, for a cluster with a new identity. So messages of the lost nodes do not
-// count if they come back after all. The other survivors learn of it by gossip, ask whether they belong to it,
-// and join it with their data.
+// A cluster that has permanently lost a majority of its voters cannot agree on anything, not even on removing them. An
+// operator can force it to continue with the surviving nodes. The survivor with the longest log starts a new
+// single-voter Raft group under a new cluster ID, so messages from the lost nodes are ignored if they ever return. The
+// other survivors learn of the recovery through gossip, check that they are members of the new cluster, and join it
+// with their data.
 
 var (
-	errHasQuorum = errors.New("most of the nodes that vote are up, so there is nothing to recover: " +
-		"a node that is down for good is removed with `troupe cluster remove NODE`")
-	errElecting           = errors.New("enough nodes are here again: the catalog is electing its leader")
-	errRecoveryInProgress = errors.New("the cluster is being recovered already")
-	errNoCatalog          = errors.New("this node does not know the cluster's catalog: ask one that does")
+	errHasQuorum          = errors.New("the cluster has quorum, so there is nothing to recover: to remove a node that is permanently down, run `troupe cluster remove NODE`")
+	errElecting           = errors.New("a quorum of voters is up again and is electing a catalog leader")
+	errRecoveryInProgress = errors.New("a recovery is already in progress")
+	errNoCatalog          = errors.New("this node has no copy of the catalog: run the command against a node that does")
 )
 
-// surveyFor bounds how long another survivor may take to tell the length of its log.
+// recoveryRequestTimeout limits requests to other survivors during a recovery.
 const recoveryRequestTimeout = 3 * time.Second
 
-// Missing is what is lost with the nodes that are not up.
+// Missing describes the nodes that are not up, and the data that would be lost with them.
 type Missing struct {
 	Nodes  []string
 	Shards int
-	Keys   int64 // Unknown: not reported for all shards
+	Keys   int64 // Unknown if some shards have no reported count
 }
 
-// Missing returns what Recover would give up.
+// Missing returns what Recover would abandon.
 func (c *Cluster) Missing() (m Missing) {
 	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
@@ -56,14 +55,15 @@ func (c *Cluster) Missing() (m Missing) {
 	return m
 }
 
-// here tells whether a member that the catalog knows is up with its data. Another process than the catalog knows has
-// that only if it was on a disk.
+// isPresent reports whether a member is alive and still has its data. A member that has restarted has its data only if
+// it uses a disk.
 func (c *Cluster) isPresent(m *catalog.Member) bool {
 	node, ok := c.nodes.lookup(m.ID)
 	return m.ID == c.id.ID || ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
 }
 
-// Recover makes the cluster go on without the nodes that are not up. Their data is given up.
+// Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
+// lost.
 func (c *Cluster) Recover(ctx context.Context) error {
 	if !c.recovering.TryLock() {
 		return errRecoveryInProgress
@@ -86,12 +86,13 @@ func (c *Cluster) Recover(ctx context.Context) error {
 	return c.forceNewCluster()
 }
 
-// lostQuorum returns why there is nothing to recover, nil if there is.
+// checkQuorumLost returns nil if the cluster has lost quorum, and otherwise an error that explains why it cannot be
+// recovered.
 func (c *Cluster) checkQuorumLost() error {
 	if c.raft() == nil || c.Topology() == nil {
 		return errNoCatalog
 	}
-	if c.hasLease() { // a node that does not vote may still name its last leader
+	if c.hasLease() { // Check the lease rather than the leader, because a learner may still report its last leader.
 		return errHasQuorum
 	}
 	st := c.raft().Status()
@@ -109,8 +110,8 @@ func (c *Cluster) checkQuorumLost() error {
 	return nil
 }
 
-// longestLog asks the other survivors. It returns the address of one with a longer log than this node's, "" if
-// there is none. What the lost quorum has committed is in the longest log, if any survivor has it.
+// longestLog queries the other survivors, and returns the address of the one with the most up-to-date Raft log, or ""
+// if that is this node. If any survivor has an entry that the lost quorum committed, it is in that log.
 func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
@@ -127,7 +128,7 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 		to := c.actorAddr(&others[i].Member)
 		b, err := c.transport.Request(ctx, to, kindLogPosition, nil)
 		if err != nil {
-			return "", fmt.Errorf("node %s is there and does not say what it knows (%w): try again, or stop it if it is to be given up",
+			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that node to recover without it",
 				others[i].Name, err)
 		}
 		d := decoder{b: b}
@@ -142,7 +143,7 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 	return addr, nil
 }
 
-// surveyed answers longestLog.
+// handleLogPosition responds to a query from longestLog.
 func (c *Cluster) handleLogPosition(context.Context, transport.From, []byte) ([]byte, error) {
 	r := c.raft()
 	if r == nil {
@@ -152,12 +153,12 @@ func (c *Cluster) handleLogPosition(context.Context, transport.From, []byte) ([]
 	return binary.AppendUvarint(binary.AppendUvarint(nil, st.LastTerm), st.Last), nil
 }
 
-// recovered answers another survivor that was told to recover, and has found this log to be the longest.
+// handleRecover runs a recovery on behalf of another survivor, which found this node's log to be the longest.
 func (c *Cluster) handleRecover(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
 	return nil, c.Recover(ctx)
 }
 
-// refound makes this node the first voter of a new group, which goes on from this node's catalog.
+// forceNewCluster makes this node the only voter of a new Raft group that continues from its catalog state.
 func (c *Cluster) forceNewCluster() error {
 	missing, restart := c.Missing(), catalog.RestartInfo{}
 	if c.opts.Disk != nil && c.hooks.Load() == nil {
@@ -176,16 +177,17 @@ func (c *Cluster) forceNewCluster() error {
 		return applied, err
 	})
 	if err != nil {
-		return fmt.Errorf("the catalog does not go on at this node (%w): stop it and start it again", err)
+		return fmt.Errorf("cannot recover the catalog on this node (%w): restart the node", err)
 	}
 	c.store.setStatus(r.Status())
 	c.raftRunner.Store(r)
-	c.opts.Logger.Warn("the cluster goes on without the nodes that are missing, as it was told to", "nodes", missing.Nodes,
-		"shards that begin empty", missing.Shards)
+	c.opts.Logger.Warn("cluster recovered without the missing nodes at operator request", "nodes", missing.Nodes,
+		"emptied_shards", missing.Shards)
 	return nil
 }
 
-// successor returns a member of the cluster that has succeeded this node's by a recovery, nil if there is none.
+// recoveredClusterNode returns a live node of a newer cluster that was recovered from this node's, or nil if there is
+// none.
 func (c *Cluster) recoveredClusterNode() (found *membership.Member) {
 	origin, recoveries := "", 0
 	c.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
@@ -200,8 +202,8 @@ func (c *Cluster) recoveredClusterNode() (found *membership.Member) {
 	return found
 }
 
-// follow asks a member of the recovered cluster whether this process belongs to it, and if so makes this node a
-// member of that. Its shards stay as they are.
+// joinRecoveredCluster asks a node of the recovered cluster whether this incarnation is a member, and if so switches to
+// that cluster. The node's shards are unaffected.
 func (c *Cluster) joinRecoveredCluster(ctx context.Context, to *membership.Member) error {
 	if !c.recovering.TryLock() {
 		return nil
@@ -219,23 +221,23 @@ func (c *Cluster) joinRecoveredCluster(ctx context.Context, to *membership.Membe
 	case d.bad:
 		return errMalformed
 	case belongs == 0:
-		return errors.New("the cluster was recovered without this node, whose data was given up: stop it, and start it again to join with none")
+		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node to rejoin empty")
 	}
 	c.raft().Stop()
 	for _, group := range c.nodeDir.log.Groups() {
 		if err := c.nodeDir.log.Drop(group); err != nil {
-			return fmt.Errorf("begin the catalog's log anew: %w", err)
+			return fmt.Errorf("reset catalog log: %w", err)
 		}
 	}
 	c.store.switchCluster(id)
 	if err := c.startRaft(false); err != nil {
 		return err
 	}
-	c.opts.Logger.Info("this node follows the cluster that was recovered")
+	c.opts.Logger.Info("joined the recovered cluster")
 	return nil
 }
 
-// belongs answers follow.
+// handleCheckMembership responds to a query from joinRecoveredCluster.
 func (c *Cluster) handleCheckMembership(_ context.Context, from transport.From, _ []byte) (b []byte, err error) {
 	c.store.read(func(s *catalog.State) {
 		m := s.ByID(from.ID)

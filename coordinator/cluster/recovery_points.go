@@ -13,24 +13,24 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
-// Marks is a Cluster as a marks.Cluster.
+// RecoveryPoints adapts a Cluster to the recovery.Cluster interface.
 type RecoveryPoints struct{ Cluster *Cluster }
 
-var errNoRecoveryPoints = errors.New("the node takes no part in marks")
+var errNoRecoveryPoints = errors.New("the node does not take part in recovery points")
 
-// Last implements marks.Catalog.
+// LastPoint implements recovery.Catalog.
 func (m RecoveryPoints) LastPoint() (last catalog.RecoveryPoint) {
 	m.Cluster.store.read(func(s *catalog.State) { last = s.LastRecoveryPoint() })
 	return last
 }
 
-// Set implements marks.Catalog.
+// SetPoint implements recovery.Catalog.
 func (m RecoveryPoints) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 	_, err := m.Cluster.Propose(ctx, catalog.NewRecoveryPoint(next))
 	return err
 }
 
-// Led implements marks.Cluster.
+// LeaderTopology implements recovery.Cluster.
 func (m RecoveryPoints) LeaderTopology() *topology.Topology {
 	if !m.Cluster.store.raftStatus().IsLeader {
 		return nil
@@ -38,7 +38,7 @@ func (m RecoveryPoints) LeaderTopology() *topology.Topology {
 	return m.Cluster.store.topology()
 }
 
-// Ask implements marks.Cluster.
+// Send implements recovery.Cluster.
 func (m RecoveryPoints) Send(ctx context.Context, to *topology.Member, r recovery.Request) (a recovery.Response, err error) {
 	if to.ID == m.Cluster.store.self {
 		return m.handleLocally(ctx, r)
@@ -60,7 +60,7 @@ func (m RecoveryPoints) handleLocally(ctx context.Context, r recovery.Request) (
 	return recovery.Response{}, errNoRecoveryPoints
 }
 
-// asked answers the leader.
+// handleRequest responds to a recovery point request from the leader.
 func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
 	var r recovery.Request
 	if err := json.Unmarshal(payload, &r); err != nil {
@@ -73,8 +73,8 @@ func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, pay
 	return json.Marshal(a)
 }
 
-// survivor tells whether gossip sees a process with keys that the catalog has. It may be down only because the catalog had no leader,
-// and may have acknowledged more than the last mark has.
+// hasSurvivor reports whether gossip sees the current incarnation of any data node alive. Such a node may be marked
+// down only because the catalog had no leader, and may have acknowledged writes after the last recovery point.
 func (c *Cluster) hasSurvivor(s *catalog.State) bool {
 	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
 		node, ok := c.nodes.lookup(m.ID)

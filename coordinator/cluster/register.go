@@ -15,17 +15,17 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// askAgain is how long an accepted node waits for the catalog before it asks again.
+// joinRetryInterval is how long a node whose join was accepted waits to receive the catalog before it retries.
 const joinRetryInterval = 3 * time.Second
 
-// goneAfter is after what time without a member of the cluster a node that has none of its data gives it up. That is
-// longer than gossip may take a busy node for gone.
+// clusterGoneTimeout is how long a node without any of a cluster's data waits for one of its members before giving up
+// on it. It is longer than gossip may mistake a busy node for a failed one.
 const clusterGoneTimeout = 5 * time.Second
 
-// errGone: no node is left that remembers the cluster which this node was to join.
-var errClusterGone = errors.New("the cluster has gone")
+// errClusterGone means that no remaining node knows the cluster that this node was joining.
+var errClusterGone = errors.New("the cluster no longer exists")
 
-// become makes this node a member of a cluster, which it founds if there is none.
+// joinOrBootstrap makes this node a member of a cluster, bootstrapping one if necessary.
 func (c *Cluster) joinOrBootstrap(ctx, background context.Context) error {
 	for {
 		bootstrap, err := c.discover(ctx, background)
@@ -56,24 +56,25 @@ func (c *Cluster) joinOrBootstrap(ctx, background context.Context) error {
 	}
 }
 
-// giveUpLog ends a replica that knows of no cluster. The next one has another raft id.
+// discardLog stops Raft and discards its log, when the node cannot join the cluster that the log was for. The next log
+// gets a new Raft ID.
 func (c *Cluster) discardLog() error {
 	c.raft().Stop()
 	c.raftRunner.Store(nil)
 	c.store.reset()
 	renewed, err := c.nodeDir.resetLog(c.id)
-	c.id.RaftID = renewed.RaftID // others read the rest already
+	c.id.RaftID = renewed.RaftID // Other goroutines may be reading the remaining fields.
 	return err
 }
 
-// enter makes this node a member in the catalog, and waits until its own replica shows that. It returns errGone if that
-// has become impossible, and this node is free to join another cluster.
+// register adds this node to the catalog, and waits until the local catalog state includes it. It returns
+// errClusterGone if that has become impossible and the node is free to join another cluster.
 func (c *Cluster) register(ctx context.Context, bootstrap bool) error {
 	var accepted time.Time
 	seen := time.Now() // when a member of the cluster was last seen
 	for {
 		if c.recoveredClusterNode() != nil {
-			c.opts.Logger.Warn("the cluster was recovered while this node was away: it joins that")
+			c.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
 			return errClusterGone
 		}
 		if _, hasCluster := c.aliveNodes(); hasCluster || bootstrap {
@@ -84,9 +85,9 @@ func (c *Cluster) register(ctx context.Context, bootstrap bool) error {
 		if m, ok := c.store.selfMember(); ok && m.Incarnation == c.incarnation {
 			return nil
 		}
-		progress := "the cluster takes this node in: waiting for its catalog"
+		progress := "join accepted: waiting to receive the catalog"
 		if bootstrap {
-			progress = "founding cluster " + c.opts.Cluster
+			progress = "bootstrapping cluster " + c.opts.Cluster
 		}
 		if accepted.IsZero() || time.Since(accepted) > joinRetryInterval {
 			var refusal catalog.Refusal
@@ -105,17 +106,17 @@ func (c *Cluster) register(ctx context.Context, bootstrap bool) error {
 			case errors.Is(err, catalog.TruncationRequired):
 				continue
 			case errors.Is(err, catalog.AwaitingPeers):
-				progress = "this machine was started anew: waiting to see whether the other nodes have ended too"
+				progress = "this machine has rebooted: waiting to learn whether the other nodes also lost power"
 			case errors.Is(err, catalog.UnclaimedShards):
-				progress = "shards were handed over to this node just before it ended: looking for them on its disk"
+				progress = "this node received shards just before it stopped: searching for them on disk"
 			case errors.Is(err, catalog.DiskMissing):
 				return c.diskMissingError()
 			case errors.Is(err, catalog.PreviousMayServe):
-				progress = "the process that this node had before does not answer, and may still serve for a moment: waiting for its end"
+				progress = "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
 			case errors.Is(err, catalog.FailoverPending):
-				progress = "another node is about to take over what this one had before: waiting for that"
+				progress = "waiting for this node's previous shards to fail over to a replica"
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
-				return fmt.Errorf("the cluster does not take this node: %w", refusal)
+				return fmt.Errorf("the cluster refused this node: %w", refusal)
 			case !bootstrap:
 				progress = c.joinProgress(err)
 			}
@@ -124,19 +125,20 @@ func (c *Cluster) register(ctx context.Context, bootstrap bool) error {
 		r := c.raft()
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("join the cluster: %w", ctx.Err())
+			return fmt.Errorf("join cluster: %w", ctx.Err())
 		case <-r.Done():
 			if c.currentRaft(r) == r {
-				return fmt.Errorf("the catalog has stopped: %w", r.Err())
+				return fmt.Errorf("catalog stopped: %w", r.Err())
 			}
 		case <-time.After(pollInterval):
 		}
 	}
 }
 
-var errNoMemberReachable = errors.New("no member answers")
+var errNoMemberReachable = errors.New("no member is reachable")
 
-// tryEnter asks once. settings are those of the cluster that it founds, or that it expects of the one it joins.
+// tryRegister makes one attempt to bootstrap or join. settings are the initial settings of a new cluster, or those that
+// an existing cluster must have.
 func (c *Cluster) tryRegister(ctx context.Context, bootstrap bool, settings []string) error {
 	var searched []int
 	if !bootstrap {
@@ -147,7 +149,7 @@ func (c *Cluster) tryRegister(ctx context.Context, bootstrap bool, settings []st
 	defer cancel()
 	if bootstrap {
 		if c.clusterID() != "" {
-			return nil // it is carried out
+			return nil // An earlier attempt has succeeded.
 		}
 		all := slices.Concat(settings, c.opts.extraSettings())
 		r, err := c.proposeLocally(ctx, catalog.NewBootstrap(newID(), c.opts.Cluster, c.opts.Shards, c.selfMember(), at, all...))
@@ -169,7 +171,7 @@ func (c *Cluster) tryRegister(ctx context.Context, bootstrap bool, settings []st
 	}
 	last := errNoMemberReachable
 	members := c.membership.Members()
-	newest := 0 // older ones do not know yet that the cluster was recovered, or are not in it
+	newest := 0 // Skip nodes with fewer recoveries; they missed the latest one or are not part of it.
 	for _, m := range members {
 		newest = max(newest, m.Recovery.Count)
 	}
@@ -188,17 +190,16 @@ func (c *Cluster) tryRegister(ctx context.Context, bootstrap bool, settings []st
 	return last
 }
 
-// enteringNews says why the node is no member yet.
+// joinProgress explains why the node is not a member yet.
 func (c *Cluster) joinProgress(err error) string {
 	progress := c.quorumProgress()
 	if c.isOrphan() {
-		progress = fmt.Sprintf("the catalog's log is missing in --dir %s, where data is: waiting for another node of the cluster, which has it. "+
-			"If there is none any more, `troupe cluster recover` goes on with the data of this one", c.opts.Dir)
+		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. If none remains, run `troupe cluster recover` to continue with this node's data", c.opts.Dir)
 	}
 	if progress == "" {
-		progress = "asking to join the cluster: " + err.Error()
+		progress = "trying to join the cluster: " + err.Error()
 		if strings.Contains(progress, errNoLeader.Error()) {
-			progress += ". If they are gone for good, run `troupe cluster recover --host HOST --port PORT` against one that is left"
+			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` against a surviving node"
 		}
 	}
 	if names, _ := c.aliveNodes(); len(names) < 2 && c.joinAttempts != nil && c.joinAttempts.err() != nil {
@@ -207,8 +208,8 @@ func (c *Cluster) joinProgress(err error) string {
 	return progress
 }
 
-// quorumNews says which nodes are missing for the catalog to have a leader, "": it has one, or this node does not
-// know.
+// quorumProgress describes the nodes that the catalog needs in order to elect a leader. It returns "" if there is a
+// leader or this node does not know the voters.
 func (c *Cluster) quorumProgress() string {
 	st, present := c.store.raftStatus(), []string{}
 	if id, _ := c.store.cluster(); st.Leader != 0 || len(st.Conf.Voters) == 0 || id == "" {
@@ -220,9 +221,9 @@ func (c *Cluster) quorumProgress() string {
 			m := s.ByRaftID(id)
 			switch {
 			case m == nil:
-				absent = append(absent, "one that has left")
+				absent = append(absent, "a node that has left")
 			case c.restartedWithoutState(m):
-				absent = append(absent, m.Name+", which was started again without its --dir")
+				absent = append(absent, m.Name+", which was restarted without its --dir")
 			case m.ID == c.id.ID || c.nodes.alive(m.ID):
 				present = append(present, m.Name)
 			default:
@@ -232,18 +233,19 @@ func (c *Cluster) quorumProgress() string {
 	})
 	quorum := len(st.Conf.Voters)/2 + 1
 	if len(present) >= quorum {
-		progress := "waiting for the catalog to elect its leader"
-		if missing := c.unresponsiveMembers(); missing != "" { // others may know that it needs one of them
-			progress += ", perhaps for " + missing
+		progress := "waiting for a catalog leader to be elected"
+		// Other nodes may have a newer configuration that needs one of these.
+		if missing := c.unresponsiveMembers(); missing != "" {
+			progress += "; the election may need " + missing
 		}
 		return progress
 	}
 	slices.Sort(absent)
-	return fmt.Sprintf("the catalog needs %d of its %d voters, and %s not here: %s. If that is for good, `troupe cluster recover` goes on without",
+	return fmt.Sprintf("the catalog needs %d of its %d voters, but %s missing: %s. If that is permanent, run `troupe cluster recover`",
 		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
 }
 
-// forgot tells whether a member runs again without any memory of the cluster.
+// restartedWithoutState reports whether a member has restarted without any record of the cluster.
 func (c *Cluster) restartedWithoutState(m *catalog.Member) bool {
 	node, ok := c.nodes.lookup(m.ID)
 	return ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation && node.ClusterID == ""

@@ -10,22 +10,25 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
-// errProcessOver: the process that a copy is at, or this one, is over.
-var errIncarnationEnded = errors.New("the process is over")
+// errIncarnationEnded means that the catalog no longer lists this process as its member's current incarnation.
+var errIncarnationEnded = errors.New("this node's incarnation is no longer current")
 
-// AddCopy says that a process has a copy of all of this node's log, and the data of these shards under their present epochs.
-// From before the call until DropCopy has returned nothing counts as safe that is not there. It returns once the catalog has
-// it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
-// shard, or has one under another epoch by now.
+// AddReplica adds a replica to this node's in-sync set, and returns once the catalog has applied the change. The
+// replica must hold the node's whole log, and the given shards at their current epochs.
+//
+// From before the call until DropReplica succeeds, the caller must not commit anything that the replica lacks. That
+// holds even if AddReplica fails, because the entry may still be applied later. catalog.ShardMissing means that this
+// node has since gained a shard, or that a shard's epoch has changed.
 func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stored []topology.StoredShard) error {
 	return c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(me, ref, stored)
 	})
 }
 
-// DropCopy says that a copy may lack something from now on. Only when it returns nil is that certain not to be promoted.
-// alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
-// over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
+// DropReplica removes a replica from this node's in-sync set. Until it returns nil, the replica may still be promoted.
+// isolated means that this node has no link to any other member; the error is then catalog.ReplicaRequired if the node
+// is about to be failed over. retained means that the replica keeps its data, so the catalog lists it as a stale
+// replica.
 func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
 	err := c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(me, ref, isolated)
@@ -38,8 +41,9 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, iso
 	return err
 }
 
-// Cover says that all copies of this node's log have the data of these shards, under their present epochs. If the copies change
-// meanwhile it may have no effect: a newer directory comes then, by which the shards are Bare still.
+// MarkReplicated records that all of this node's in-sync replicas hold the given shards at their current epochs. It may
+// have no effect if the in-sync set changes concurrently. A newer topology then follows, in which the shards are still
+// UnderReplicated.
 func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.incarnation {
@@ -51,9 +55,12 @@ func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredSh
 	return nil
 }
 
-// HandOver gives shards with these epochs, which nobody may serve now, to a process that has all of them by a copy of this node's
-// log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
-// the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
+// Switchover transfers shards at the given epochs to a replica that holds all of them. No node may be serving them.
+// temporary means that this node is restarting and should get them back.
+//
+// Unless ctx is done or this node stops, the outcome is settled when Switchover returns. After an error, the replica
+// has been dropped from the in-sync set, so a delayed entry cannot take effect. awaitEpoch must block until the node
+// has applied the topology up to the given epoch.
 func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool, awaitEpoch func(epoch uint64)) error {
 	err := c.proposeReplicaChange(ctx, to, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewSwitchover(me, ref, shards, temporary)
@@ -61,7 +68,8 @@ func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []
 	if err == nil {
 		return nil
 	}
-	for ctx.Err() == nil && c.ctx.Err() == nil { // a late entry must have no effect, and an earlier one may have had one
+	// Invalidate any delayed entry, and find out whether an earlier attempt succeeded.
+	for ctx.Err() == nil && c.ctx.Err() == nil {
 		if c.DropReplica(ctx, to, false, true) == nil && c.raft().ReadIndex(ctx) == nil {
 			awaitEpoch(c.epoch())
 			break
@@ -71,11 +79,11 @@ func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []
 	return err
 }
 
-// errCopyOver: the process that the copy was at is over, so that nobody takes over from it any more.
-var errReplicaEnded = errors.New("the copy's process is over")
+// errReplicaEnded means that the replica's incarnation has ended, so it can no longer be promoted.
+var errReplicaEnded = errors.New("the replica's incarnation has ended")
 
-// agree proposes an entry about a copy of this node's log until it is certain what has become of it. An entry names what the
-// catalog had before, so one that arrives twice, or late, has no effect.
+// proposeReplicaChange proposes an entry about one of this node's replicas, and retries until the outcome is certain.
+// Each entry names the version of the in-sync set that it is based on, so duplicate and late entries have no effect.
 func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Replica, entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
@@ -85,7 +93,8 @@ func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Rep
 			switch {
 			case me == nil || me.Incarnation != c.incarnation:
 			case other == nil || other.IncarnationID != replica.IncarnationID || other.Incarnation == 0:
-				if err = errReplicaEnded; me.DiskReplica != 0 { // a copy on a disk counts until it is dropped
+				// A replica on disk remains promotable until it is dropped.
+				if err = errReplicaEnded; me.DiskReplica != 0 {
 					e, err, ended = catalog.NewReplicaDrop(me, catalog.IncarnationRef{}, false), nil, true
 				}
 			default:
@@ -102,7 +111,7 @@ func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Rep
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
 		}
-		for c.epoch() < r.Epoch { // this node does not know yet what the leader knows
+		for c.epoch() < r.Epoch { // Catch up with the leader before retrying.
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -114,16 +123,16 @@ func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Rep
 	}
 }
 
-// deposed tells whether another node has taken over from this process.
+// superseded reports whether the cluster has moved on without this incarnation.
 func (c *Cluster) superseded() (yes bool) {
 	c.store.read(func(s *catalog.State) { yes = s.Superseded(c.id.ID, c.incarnation) })
 	return yes
 }
 
-// entriesWait is how long a process that was refused waits for the catalog's entries to tell it why.
+// supersededWait is how long a refused node waits for the catalog entry that explains the refusal.
 const supersededWait = 2 * time.Second
 
-// deposedSoon is deposed where a refusal may have overtaken the entry that explains it.
+// awaitSuperseded is like superseded, but waits briefly, because a refusal can arrive before the entry that caused it.
 func (c *Cluster) awaitSuperseded() bool {
 	for deadline := time.Now().Add(supersededWait); !c.superseded(); time.Sleep(supersededWait / 200) {
 		if c.ctx.Err() != nil || time.Now().After(deadline) {
@@ -133,7 +142,7 @@ func (c *Cluster) awaitSuperseded() bool {
 	return true
 }
 
-// judged is what the leader says of an entry before it proposes it: which one must come first, or that it is refused.
+// screenProposal runs on the leader before it proposes e. It returns an entry that must be applied first, or a refusal.
 func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
 	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
@@ -153,7 +162,7 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 		switch {
 		case primary == nil:
 		case drop.GetIsolated() && s.ShouldFailOverIsolated(primary, v):
-			c.opts.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", primary.Name)
+			c.opts.Logger.Warn("node is isolated, failing over to its replica", "node", primary.Name)
 			c.reports.isolated[primary.ID] = primary.Incarnation
 			refused = catalog.ReplicaRequired
 		default:
@@ -163,7 +172,8 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 	return first, refused
 }
 
-// isSick tells whether a heartbeat is to have no answer, so that the lease of its node ends and its copy takes over.
+// withholdsLease reports whether to ignore a heartbeat from an isolated node, so that its lease expires and its replica
+// is promoted.
 func (c *Cluster) withholdsLease(s *catalog.State, b pendingHeartbeat) bool {
 	c.reports.Lock()
 	defer c.reports.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// has returns all shards of a node with their epochs, as a copy of all its data has them.
+// shards returns the node's shards and their epochs, as a complete replica would hold them.
 func (n *node) shards() (all []topology.StoredShard) {
 	d := n.Topology()
 	for i, p := range d.Assignments {
@@ -25,7 +25,7 @@ func (n *node) asReplica() topology.Replica {
 	return topology.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
 }
 
-// copyAt makes another node's process a copy of n's log.
+// addReplica adds another node to n's in-sync set.
 func (g *group) addReplica(n, by *node) {
 	g.t.Helper()
 	if err := n.AddReplica(testContext(g.t), by.asReplica(), n.shards()); err != nil {
@@ -33,19 +33,19 @@ func (g *group) addReplica(n, by *node) {
 	}
 }
 
-// still stops moves, and waits until there are none.
+// pauseMoves pauses balancing and waits until no shard is moving.
 func (g *group) pauseMoves() {
 	g.t.Helper()
 	if _, err := g.nodes[0].Propose(testContext(g.t), catalog.NewBalance(true)); err != nil {
 		g.t.Fatal(err)
 	}
-	g.waitAll("no moves", func(n *node) bool {
+	g.waitAll("all moves to finish", func(n *node) bool {
 		return !slices.ContainsFunc(n.Topology().Assignments, func(p topology.Assignment) bool { return p.MoveTarget != 0 })
 	})
 }
 
-// TestTakeOver: the node with a copy takes over from one that does not answer, which hears of it, and may join as another
-// process. A copy that was dropped counts no more.
+// TestFailover verifies that a partitioned node fails over to its in-sync replica rather than to a dropped one, learns
+// that it was superseded, and can rejoin as a new incarnation.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -57,13 +57,13 @@ func TestFailover(t *testing.T) {
 	g.addReplica(lost, other)
 	g.addReplica(lost, candidate)
 	if err := lost.AddReplica(testContext(t), candidate.asReplica(), nil); err != nil {
-		t.Error("once more:", err)
+		t.Error("repeated AddReplica:", err)
 	}
 	if err := lost.DropReplica(testContext(t), other.asReplica(), false, false); err != nil {
 		t.Fatal(err)
 	}
 	if err := lost.AddReplica(testContext(t), other.asReplica(), lost.shards()[1:]); !errors.Is(err, catalog.ShardMissing) {
-		t.Error("a copy without a shard:", err)
+		t.Error("adding a replica that lacks a shard:", err)
 	}
 	was := lost.Topology().LocalMember()
 	g.partition(lost, true)
@@ -71,7 +71,7 @@ func TestFailover(t *testing.T) {
 		d := n.Topology()
 		return shardCount(d, was.Number) == 0 && shardCount(d, candidate.Topology().Self) == 8
 	}
-	g.wait("the takeover", func() bool { return failedOver(candidate) && failedOver(other) })
+	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
 	d := candidate.Topology()
 	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != topology.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
@@ -80,25 +80,25 @@ func TestFailover(t *testing.T) {
 		t.Error(err)
 	}
 	if lost.isSuperseded() {
-		t.Error("it knows before it can")
+		t.Error("the node is superseded before the partition has healed")
 	}
 	g.partition(lost, false)
-	g.wait("the news at the node that was away", lost.isSuperseded)
+	g.wait("the partitioned node to be superseded", lost.isSuperseded)
 	if err := lost.DropReplica(testContext(t), candidate.asReplica(), false, false); !errors.Is(err, errIncarnationEnded) {
-		t.Error("a process that is over drops a copy:", err)
+		t.Error("DropReplica on a superseded incarnation:", err)
 	}
 	o := g.restartOptions(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
 	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.ShardCount() != 0 {
-		t.Errorf("%+v was %+v", now, was)
+		t.Errorf("member is %+v, was %+v", now, was)
 	}
 	g.oneCluster(3)
-	g.waitAll("its leases", (*node).serves)
+	g.waitAll("a lease", (*node).serves)
 }
 
-// TestCopyTakesOverFirst: the next process of a member that ended comes back after its copy has taken over, and what it has
-// on its disk is put aside.
+// TestFailoverPrecedesRejoin verifies that a restarted member rejoins only after its replica has been promoted, and
+// moves its outdated data aside.
 func TestFailoverPrecedesRejoin(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -111,23 +111,23 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	g.waitAll("shards", func(n *node) bool { return n.ShardCount() == 6 })
 	g.pauseMoves()
 	g.addReplica(n, g.nodes[0])
-	g.wait("the data on the disk", func() bool { return len(disk.StoredShards()) == 6 })
+	g.wait("the shards to reach the disk", func() bool { return len(disk.StoredShards()) == 6 })
 	n = g.start(g.restartOptions(n, true))
 	d := n.Topology()
-	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 || !n.log.contains("given up its data") {
+	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 || !n.log.contains("outdated data moved aside") {
 		t.Errorf("%+v\n%s", d.Assignments, n.log.text.String())
 	}
 }
 
-// TestAloneIsTakenOver: a node that reaches no other may not drop its copy, which takes over.
+// TestIsolatedNodeFailsOver verifies that an isolated node cannot drop its replica, which is promoted instead.
 func TestIsolatedNodeFailsOver(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	n, by := g.nodes[1], g.nodes[2]
 	number, refused := n.Topology().Self, false
-	g.wait("the takeover", func() bool {
-		// On a slow machine the leader may have changed, or not have heard the others: then it has another opinion.
+	g.wait("the failover", func() bool {
+		// On a slow machine the leader may have changed or missed heartbeats, in which case it allows the drop.
 		switch err := n.DropReplica(testContext(t), by.asReplica(), true, false); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
@@ -139,12 +139,13 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 		return by.Topology().Member(number).Incarnation == 0
 	})
 	if !refused {
-		t.Error("it was allowed to go on alone")
+		t.Error("the isolated node was allowed to continue alone")
 	}
-	g.wait("the news", n.isSuperseded)
+	g.wait("the node to be superseded", n.isSuperseded)
 }
 
-// TestForgetKeepsCopy: a node is not forgotten with its data while the only copy of that is at a member that ends.
+// TestRemoveWaitsForStoppingReplica verifies that a node cannot be removed while its only replica is shutting down,
+// which would lose its data.
 func TestRemoveWaitsForStoppingReplica(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -160,8 +161,8 @@ func TestRemoveWaitsForStoppingReplica(t *testing.T) {
 	}
 	number := lost.Topology().Self
 	g.partition(lost, true)
-	g.wait("it is down", func() bool { return other.Topology().Member(number).State == topology.Down })
+	g.wait("the node to be marked down", func() bool { return other.Topology().Member(number).State == topology.Down })
 	if err := other.Remove(testContext(t), number); !errors.Is(err, catalog.FailoverPending) {
-		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Topology()))
+		t.Errorf("got %v, and shards %v were lost", err, lostShards(other.Topology()))
 	}
 }

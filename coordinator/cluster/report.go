@@ -13,46 +13,48 @@ import (
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
-// Unknown stands for a number in a Report that is not known.
+// Unknown marks a number in a Report that has not been reported.
 const Unknown = -1
 
-// reportPatience is how long Report waits for the leader. It is short, as it is used to look at clusters with problems.
+// reportTimeout is how long Report waits for the leader. It is short because reports are used to diagnose unhealthy
+// clusters.
 const reportTimeout = time.Second
 
-// Report has what members have reported with their heartbeats to the catalog's leader.
+// Report summarizes the heartbeats that the catalog's leader has received.
 type Report struct {
-	Heartbeats []HeartbeatAge // by member, without those that this leader has not heard
-	Keys       []int64        // by shard, Unknown: not reported
+	Heartbeats []HeartbeatAge // one per member from which this leader has received a heartbeat
+	Keys       []int64        // indexed by shard; Unknown if not reported
 	Moves      []Move
-	Plan       []placement.Move // what a rebalance would move beyond that
+	Plan       []placement.Move // the additional moves that a rebalance would make
 }
 
-// Heard is how long ago, in milliseconds, a member's last heartbeat came.
+// HeartbeatAge is the age of a member's last heartbeat, in milliseconds.
 type HeartbeatAge struct {
 	Member topology.MemberNumber
 	Age    int64
-	Stall  string // The Stall.What of that heartbeat.
+	Stall  string // the Stall.Description in that heartbeat
 }
 
-// Move tells how far a shard's move has come, as its owner reports.
+// Move is the progress of a shard move, as reported by the shard's primary.
 type Move struct {
 	Shard int
-	ID    uint64 // the move's; 0: a partner is being filled, and the figures are of all shards that it lacks
+	ID    uint64 // the move ID, or 0 for a replica's full sync, whose counts cover all shards that it lacks
 	Phase string
-	Age   int64 // milliseconds since it began
-	Keys  int64 // sent
-	Bytes int64 // sent
-	// KeysLeft is about how many are still to be sent.
+	Age   int64 // milliseconds since the move started
+	Keys  int64 // keys sent
+	Bytes int64 // bytes sent
+	// KeysLeft is the approximate number of keys that remain to be sent.
 	KeysLeft int64
 }
 
-// reports are what members have said of themselves with heartbeats, if this node leads. Its mutex is taken with the store's
-// held, never the other way round.
+// reports holds the contents of the heartbeats that this node has received as the leader or a voter. Its mutex may be
+// taken while the store's is held, but never the other way around.
 type reports struct {
 	sync.Mutex
 	loads      catalog.Loads
-	heartbeats map[string]lastHeartbeat // by member's identity
-	// sick are the incarnations, by member's identity, whose heartbeats are not answered, so that their copies take over.
+	heartbeats map[string]lastHeartbeat // by node ID
+	// isolated maps node IDs to the incarnations whose heartbeats are ignored, so that they fail over to their
+	// replicas.
 	isolated map[string]uint64
 }
 
@@ -60,7 +62,7 @@ func newReports() reports {
 	return reports{heartbeats: map[string]lastHeartbeat{}, isolated: map[string]uint64{}}
 }
 
-// sign is a member's last heartbeat.
+// lastHeartbeat is a member's most recent heartbeat.
 type lastHeartbeat struct {
 	incarnation       uint64
 	at                int64
@@ -69,7 +71,7 @@ type lastHeartbeat struct {
 	stall             Stall
 }
 
-// note keeps the contents of a heartbeat. The caller holds the state's and the loads' mutexes.
+// recordHeartbeat stores the contents of a heartbeat. The caller must hold the locks on the store and on c.reports.
 func (c *Cluster) recordHeartbeat(s *catalog.State, from transport.From, h *heartbeat) {
 	m := s.ByID(from.ID)
 	if m == nil || m.Incarnation != from.Incarnation {
@@ -82,8 +84,8 @@ func (c *Cluster) recordHeartbeat(s *catalog.State, from transport.From, h *hear
 	c.reports.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}
 }
 
-// Report returns what is known of all members. It asks the leader, for reportPatience at most. If that does not
-// answer, complete is false and the report has only what this node knows.
+// Report returns the leader's report on all members. If the leader does not respond within reportTimeout, complete is
+// false and the report contains only what this node knows.
 func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
 	if c.raft().Status().IsLeader {
 		return c.leaderReport(), true
@@ -100,7 +102,7 @@ func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
 	return c.localReport(), false
 }
 
-// reported answers a request for the leader's report.
+// handleReport responds to a request for the leader's report.
 func (c *Cluster) handleReport(context.Context, transport.From, []byte) ([]byte, error) {
 	if !c.raft().Status().IsLeader {
 		return nil, errNoLeader
@@ -109,7 +111,7 @@ func (c *Cluster) handleReport(context.Context, transport.From, []byte) ([]byte,
 	return r.encode(), nil
 }
 
-// told returns the report of this node as the leader.
+// leaderReport builds a report from the heartbeats that this node has received.
 func (c *Cluster) leaderReport() (r Report) {
 	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
@@ -135,8 +137,8 @@ func (c *Cluster) leaderReport() (r Report) {
 	return r
 }
 
-// own returns what this node knows by itself: its own state and, as a voter, how many keys the others had at
-// their last heartbeat to it.
+// localReport returns what this node knows without the leader: its own state and, if it is a voter, the key counts from
+// the heartbeats that other members have sent to it.
 func (c *Cluster) localReport() (r Report) {
 	r.Keys = c.leaderReport().Keys
 	hooks := c.hooks.Load()

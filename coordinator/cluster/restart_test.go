@@ -11,14 +11,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// kept returns the options of a node that keeps a directory.
+// withDir adds a directory to o.
 func (g *group) withDir(o Options) Options {
 	o.Dir = g.t.TempDir()
 	return o
 }
 
-// again ends a node and returns its options to start it once more, on other ports if
-// moved. One that has founded the cluster does not do so again.
+// restartOptions stops a node and returns the options for restarting it, on new ports if moved is set. If other nodes
+// are up, it will join them instead of bootstrapping.
 func (g *group) restartOptions(n *node, moved bool) Options {
 	n.stop()
 	o := n.o
@@ -31,14 +31,15 @@ func (g *group) restartOptions(n *node, moved bool) Options {
 	return o
 }
 
-// reboot leaves a node no word of the process that had its directory last.
+// reboot removes the record of the last incarnation that held the node's directory, which has the same effect as a
+// reboot.
 func (g *group) reboot(o Options) {
 	if err := os.Remove(filepath.Join(o.Dir, processFile)); err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-// TestRestartWithDirectory: a node keeps its identity, its raft id and the catalog.
+// TestRestartWithDirectory verifies that a node keeps its node ID, its Raft ID and the catalog across a restart.
 func TestRestartWithDirectory(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -51,16 +52,16 @@ func TestRestartWithDirectory(t *testing.T) {
 	was, before := n.id, n.Topology()
 	for i := range 2 {
 		o := g.restartOptions(n, true)
-		if i == 1 { // nobody else can have let its last process serve
+		if i == 1 { // As the only voter, it knows that no other leader can have renewed its old lease.
 			g.reboot(o)
 		}
 		n = g.start(o)
 		now := n.Topology()
 		if n.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
-			t.Fatalf("%+v was %+v; epoch %d was %d", n.id, was, now.Epoch, before.Epoch)
+			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.id, was, now.Epoch, before.Epoch)
 		}
 		if now.LocalMember().Incarnation == before.LocalMember().Incarnation || now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
-			t.Error("the catalog does not know that the process is another")
+			t.Error("the catalog did not record the new incarnation")
 		}
 		if n.settings["maxmemory"] != "7" {
 			t.Errorf("settings %v", n.settings)
@@ -69,7 +70,7 @@ func TestRestartWithDirectory(t *testing.T) {
 	}
 }
 
-// TestRestartOfAll: the power fails, and all nodes come back on ports that others had.
+// TestRestartAllOnSwappedPorts simulates a power failure after which every node returns on ports that another node had.
 func TestRestartAllOnSwappedPorts(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -80,7 +81,7 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	g.startTogether(all...)
 	g.waitVoters(3)
 	g.pauseMoves()
-	for i, n := range g.nodes { // so that each waits for another one to take over, which is none any more
+	for i, n := range g.nodes { // Each node will wait for a failover to a replica whose incarnation has also ended.
 		g.addReplica(n, g.nodes[(i+1)%3])
 	}
 	id := g.nodes[0].Topology().ClusterID
@@ -89,7 +90,7 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	}
 	old := g.nodes
 	g.nodes = nil
-	for i := range all { // each has the ports of the next
+	for i := range all { // Each node takes the next one's ports.
 		next := old[(i+1)%3].o
 		all[i].GossipPort, all[i].ActorPort = next.GossipPort, next.ActorPort
 		all[i].Expect = 0
@@ -100,12 +101,12 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 	g.waitVoters(3)
 	g.waitAll("a lease", (*node).serves)
 	if now := g.nodes[0].Topology().ClusterID; now != id {
-		t.Errorf("cluster %s was %s", now, id)
+		t.Errorf("cluster ID is %s, was %s", now, id)
 	}
 }
 
-// TestComesBackWithoutDirectory: under its name it is the same member, with another
-// raft id, and the old one is put out of the group.
+// TestRestartWithoutDirectory verifies that a node that restarts under the same name is the same member with a new Raft
+// ID, and that the old ID is removed from the group.
 func TestRestartWithoutDirectory(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -115,23 +116,23 @@ func TestRestartWithoutDirectory(t *testing.T) {
 	o := g.restartOptions(n, true)
 	n = g.start(o)
 	if n.id.ID != was.ID || n.id.RaftID == was.RaftID || n.Topology().Self != number {
-		t.Errorf("%+v was %+v, number %d was %d", n.id, was, n.Topology().Self, number)
+		t.Errorf("identity is %+v, was %+v; number is %d, was %d", n.id, was, n.Topology().Self, number)
 	}
 	g.oneCluster(3)
 	g.awaitReplacement(was, n.id)
 }
 
-// replaced waits until one replica has the place of another in a group of three.
+// awaitReplacement waits until a new Raft ID has replaced an old one in a group of three voters.
 func (g *group) awaitReplacement(old, now identity) {
 	g.t.Helper()
-	g.waitAll("another replica in place of one that is lost", func(m *node) bool {
+	g.waitAll("the new raft ID to replace the old one", func(m *node) bool {
 		conf := m.store.raftStatus().Conf
 		return !conf.Contains(old.RaftID) && conf.IsVoter(now.RaftID) && len(conf.Voters) == 3
 	})
 }
 
-// TestLostLog: a directory whose log is gone gets another raft id; one whose identity
-// is gone does not continue the log.
+// TestLostLog verifies that a node whose log is lost gets a new Raft ID, and that a node whose identity is lost does
+// not reuse the log.
 func TestLostLog(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 2)
@@ -145,7 +146,7 @@ func TestLostLog(t *testing.T) {
 	}
 	n = g.start(g.restartOptions(n, false))
 	if n.id.ID != was.ID || n.id.RaftID == was.RaftID {
-		t.Errorf("%+v was %+v", n.id, was)
+		t.Errorf("identity is %+v, was %+v", n.id, was)
 	}
 	g.awaitReplacement(was, n.id)
 	was = n.id
@@ -153,16 +154,16 @@ func TestLostLog(t *testing.T) {
 	if err := os.Remove(filepath.Join(o.Dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
-	o.Name = "n3b" // the old one is another node, and down
+	o.Name = "n3b" // The old name belongs to a different node, which is down.
 	n = g.start(o)
 	if n.id.ID == was.ID || n.id.RaftID == was.RaftID {
-		t.Errorf("%+v was %+v", n.id, was)
+		t.Errorf("identity is %+v, was %+v", n.id, was)
 	}
 	g.oneCluster(4)
 }
 
-// TestFoundingCutShort: a node that ended after it had begun a group, and before there
-// was a cluster in it, is as good as new.
+// TestInterruptedBootstrap verifies that a node that created a Raft group, but stopped before bootstrapping a cluster
+// in it, can join another cluster.
 func TestInterruptedBootstrap(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -182,12 +183,12 @@ func TestInterruptedBootstrap(t *testing.T) {
 	}
 	n := g.start(o)
 	if n.id.ID != id.ID || n.id.RaftID == id.RaftID {
-		t.Errorf("%+v was %+v", n.id, id)
+		t.Errorf("identity is %+v, was %+v", n.id, id)
 	}
 	g.oneCluster(2)
 }
 
-// TestLostData: the catalog knows since when and how much is lost, and people are told.
+// TestLostData verifies that the catalog records when data was lost and how much, and that every node logs it.
 func TestLostData(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
@@ -202,9 +203,9 @@ func TestLostData(t *testing.T) {
 		r, complete := m.Report(testContext(t))
 		return complete && len(r.Keys) == 12 && r.Keys[11] == 111
 	})
-	// Those who may lead next know it soon: it is the leader that ends.
+	// The leader is the node that will stop, so wait until the other voters have the counts too.
 	for _, m := range g.nodes[1:] {
-		g.wait("what is shared", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
+		g.wait("the key counts to reach the voters", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
 	}
 	g.start(g.restartOptions(n, false))
 	primary := func(d *topology.Topology, lost bool) bool {
@@ -212,11 +213,12 @@ func TestLostData(t *testing.T) {
 	}
 	g.waitAll("the loss", func(m *node) bool { return primary(m.Topology(), true) })
 	for _, m := range g.up() {
-		g.wait("words about the loss", func() bool { return m.log.contains("data was lost") && m.log.contains("keys=1266") })
+		g.wait("a message about the loss", func() bool { return m.log.contains("data lost") && m.log.contains("keys=1266") })
 	}
 }
 
-// TestLostDataOfAll: if all nodes end at once, those with a directory know.
+// TestLostDataAfterFullRestart verifies that the key counts saved in a node's directory are used when all nodes stop at
+// once.
 func TestLostDataAfterFullRestart(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -245,9 +247,8 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 	}
 }
 
-// TestNobodyRemembers: two of three nodes come back without what they knew, and wait for
-// the third, which alone remembers the cluster. Once that has forgotten it too, they found
-// one anew, and not before.
+// TestNewClusterOnlyWhenAllStateIsLost restarts two of three nodes without state. They must wait for the third, which
+// still knows the cluster, and may bootstrap a new one only after it has lost its state too.
 func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -263,10 +264,10 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range early {
-		g.wait("words about the leader that is missing", func() bool { return n.log.contains("no leader") })
+		g.wait("a message about the missing leader", func() bool { return n.log.contains("no leader") })
 	}
 	if len(started) > 0 {
-		t.Fatal("there is a cluster, beside the one that the third node remembers")
+		t.Fatal("a new cluster was bootstrapped while the third node still knew the old one")
 	}
 	g.nodes[2].stop()
 	g.nodes = nil
@@ -279,12 +280,12 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	}
 	g.oneCluster(3)
 	if now := g.nodes[0].Topology().ClusterID; now == was {
-		t.Error("it is the old cluster")
+		t.Error("the cluster ID did not change")
 	}
 }
 
-// TestOneRemembers: a node whose log has a cluster that can never have a leader again, as
-// the others have lost theirs, says what to do, and then they are one cluster.
+// TestRecoverFromOnlyLog restarts all nodes when only one has kept its log, so the old cluster can never elect a
+// leader. That node must suggest a recovery, after which all nodes form one cluster.
 func TestRecoverFromOnlyLog(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
@@ -302,9 +303,9 @@ func TestRecoverFromOnlyLog(t *testing.T) {
 		again = append(again, n)
 		go func() { ended <- n.boot(testContext(t)) }()
 	}
-	g.wait("words about what to do", func() bool { return again[0].log.contains("troupe cluster recover") })
+	g.wait("instructions in the log", func() bool { return again[0].log.contains("troupe cluster recover") })
 	if len(ended) > 0 {
-		t.Error("there is a cluster")
+		t.Error("a node started before the recovery")
 	}
 	if err := again[0].log.pending.Load().Recover(testContext(t)); err != nil {
 		t.Fatal(err)

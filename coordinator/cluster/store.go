@@ -10,20 +10,20 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
-// store is this node's replica of the catalog's state, for readers on other
-// goroutines than the replica's.
+// store guards this node's catalog state with a mutex, so that goroutines other than the Raft runner can read it.
 type store struct {
 	self string
 
 	mu      sync.Mutex
 	state   *catalog.State
 	machine catalog.Machine
-	waiters map[uint64]chan catalog.Result // by request
+	waiters map[uint64]chan catalog.Result // by request ID
 	slots   *topology.Slots
 	status  consensus.Status
-	// next is the identity of the cluster that this node follows while its state has not come yet, else "".
+	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is empty once that cluster's
+	// state has arrived.
 	nextClusterID string
-	changed       chan struct{} // has an element if something has changed
+	changed       chan struct{} // capacity 1; signals that something has changed
 }
 
 func newStore(self string) *store {
@@ -32,21 +32,21 @@ func newStore(self string) *store {
 	return s
 }
 
-// Apply implements replica.Machine.
+// Apply implements consensus.Machine.
 func (s *store) Apply(index uint64, data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.machine.Apply(index, data)
 }
 
-// Snapshot implements replica.Machine.
+// Snapshot implements consensus.Machine.
 func (s *store) Snapshot() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.machine.Snapshot()
 }
 
-// Restore implements replica.Machine.
+// Restore implements consensus.Machine.
 func (s *store) Restore(data []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +55,7 @@ func (s *store) Restore(data []byte) error {
 	return s.machine.Restore(data)
 }
 
-// done takes the result of every entry. The caller holds the mutex.
+// onApplied receives the result of each entry. The caller must hold s.mu.
 func (s *store) onApplied(_ uint64, r catalog.Result) {
 	if wait := s.waiters[r.Request]; wait != nil {
 		delete(s.waiters, r.Request)
@@ -66,7 +66,7 @@ func (s *store) onApplied(_ uint64, r catalog.Result) {
 	}
 }
 
-// stir wakes the follower.
+// wake signals the catalogWatcher.
 func (s *store) wake() {
 	select {
 	case s.changed <- struct{}{}:
@@ -74,7 +74,7 @@ func (s *store) wake() {
 	}
 }
 
-// begin sets the replica's first status.
+// initStatus sets the Raft status, unless the runner has already reported one.
 func (s *store) initStatus(st consensus.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +83,7 @@ func (s *store) initStatus(st consensus.Status) {
 	}
 }
 
-// observe takes the replica's new status.
+// setStatus records a new Raft status.
 func (s *store) setStatus(st consensus.Status) {
 	s.mu.Lock()
 	s.status = st
@@ -91,21 +91,21 @@ func (s *store) setStatus(st consensus.Status) {
 	s.wake()
 }
 
-// reset empties the state, for another group's log.
+// reset clears the state in preparation for a different Raft log.
 func (s *store) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	*s.state, s.status = *catalog.New(), consensus.Status{}
 }
 
-// follow makes this the store of the cluster with this identity. Until its state comes, the old one stays.
+// switchCluster adopts the given cluster ID. The old state remains until the new cluster's snapshot arrives.
 func (s *store) switchCluster(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.nextClusterID, s.status = id, consensus.Status{}
 }
 
-// cluster returns the cluster's identity and name, "" before there is one.
+// cluster returns the cluster's ID and name, which are empty before bootstrap.
 func (s *store) cluster() (id, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *store) cluster() (id, name string) {
 	return cmp.Or(s.nextClusterID, id), name
 }
 
-// origin returns the identity with which the cluster was founded, and its recoveries since.
+// origin returns the cluster's original ID and its latest recovery.
 func (s *store) origin() (id string, r membership.Recovery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,14 +123,14 @@ func (s *store) origin() (id string, r membership.Recovery) {
 	return id, r
 }
 
-// group returns the replica's newest status.
+// raftStatus returns the last observed Raft status.
 func (s *store) raftStatus() consensus.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
 }
 
-// await returns the channel for the result of the entry with this request.
+// await returns a channel that receives the result of the entry with the given request ID.
 func (s *store) await(request uint64) chan catalog.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,21 +145,21 @@ func (s *store) cancelWait(request uint64) {
 	delete(s.waiters, request)
 }
 
-// with runs f with the state, which f must not change or keep.
+// read calls f with the lock held. f must not modify or retain the state.
 func (s *store) read(f func(*catalog.State)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.state)
 }
 
-// change runs f, which changes the state outside of the log.
+// mutate calls f to modify the state directly, bypassing the log.
 func (s *store) mutate(f func(*catalog.State)) {
 	s.read(f)
 	s.wake()
 }
 
-// directory returns the state as a directory, nil before there is a cluster. The leader and the voters are the
-// present ones, which change without the catalog's epoch.
+// topology returns a snapshot of the state, or nil before there is a cluster. It includes the current leader and
+// voters, which can change without a new catalog epoch.
 func (s *store) topology() *topology.Topology {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,7 +172,7 @@ func (s *store) topology() *topology.Topology {
 	return s.state.Topology(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
 }
 
-// member returns this node's entry in the catalog, if it has one.
+// selfMember returns this node's member record, if it has one.
 func (s *store) selfMember() (m catalog.Member, ok bool) {
 	s.read(func(st *catalog.State) {
 		if found := st.ByID(s.self); found != nil {

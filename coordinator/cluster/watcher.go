@@ -10,21 +10,21 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
-// follower calls the hooks when the catalog has changed.
+// catalogWatcher calls the hooks when the catalog changes.
 type catalogWatcher struct {
 	c             *Cluster
 	hooks         *Hooks
-	last          *topology.Topology // the last one that the hooks got
-	settingsEpoch uint64             // their epoch
-	flushEpoch    *uint64            // that of the last flush of scripts, nil: not looked yet
-	// suspected are the members that the hooks were last told to be silent, and silent the addresses that the transport
-	// must not use.
+	last          *topology.Topology // the last topology that was passed to the hooks
+	settingsEpoch uint64             // epoch of the last settings that were passed to the hooks
+	flushEpoch    *uint64            // epoch of the last script flush, or nil before the first poll
+	// suspected holds the suspicion state last reported to the hooks for each member. markedDown holds the addresses
+	// that are marked down in the transport.
 	suspected  map[topology.MemberNumber]bool
 	markedDown map[string]bool
-	superseded bool // the hooks know
+	superseded bool // the Superseded hook has been called
 }
 
-// Run calls the hooks from now on. When it returns, they have got the present state.
+// Run starts calling the hooks. They have received the current state by the time it returns.
 func (c *Cluster) Run(h Hooks) {
 	h.setDefaults()
 	f := &catalogWatcher{
@@ -40,8 +40,8 @@ func (c *Cluster) Run(h Hooks) {
 	}
 }
 
-// extend calls Serve with the end of the lease, 0 if there is none. It holds only the lease's mutex, so that
-// the last call has the last state.
+// publishLease calls the LeaseChanged hook with the lease's expiry, or 0 if there is no lease. It holds leaseMu during
+// the call, so that the last call always reflects the latest state.
 func (c *Cluster) publishLease() {
 	c.leaseMu.Lock()
 	defer c.leaseMu.Unlock()
@@ -54,7 +54,7 @@ func (c *Cluster) publishLease() {
 	}
 }
 
-// applied tells the lease that the node's shards follow the catalog up to an epoch.
+// setAppliedEpoch records in the lease that the node's shards reflect the catalog up to epoch.
 func (c *Cluster) setAppliedEpoch(epoch uint64) {
 	c.leaseMu.Lock()
 	c.lease.Applied(epoch)
@@ -79,13 +79,13 @@ func (f *catalogWatcher) run() {
 	}
 }
 
-// look calls the hooks for what has changed.
+// poll calls the hooks for everything that has changed.
 func (f *catalogWatcher) poll() {
 	d := f.c.store.topology()
 	if d == nil {
 		return
 	}
-	f.syncSettings() // before a lease counts: it must not be used with older users
+	f.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
 	if f.last == nil || d.Epoch > f.last.Epoch {
 		if f.last == nil || d.ClusterID != f.last.ClusterID {
 			origin, r := f.c.store.origin()
@@ -93,7 +93,7 @@ func (f *catalogWatcher) poll() {
 				f.c.membership.SetRecovery(r)
 			}
 			if err := f.c.nodeDir.recordCluster(&f.c.id, origin, r.Count, d.Shards()); err != nil {
-				f.c.opts.Logger.Error("cannot note in --dir which cluster this node is in", "error", err)
+				f.c.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
 			}
 		}
 		if f.wasRemoved(d) {
@@ -108,13 +108,13 @@ func (f *catalogWatcher) poll() {
 	f.updateSuspicion(d)
 	if !f.superseded && f.c.superseded() {
 		f.superseded = true
-		f.c.opts.Logger.Warn("another node has taken over this one's shards while it did not answer: its part in the cluster is over")
+		f.c.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
 		f.hooks.Superseded()
 	}
 	f.syncScriptFlush()
 }
 
-// configure calls the hook if settings have changed.
+// syncSettings calls the Settings hook if the settings have changed.
 func (f *catalogWatcher) syncSettings() {
 	var pairs []string
 	var epoch uint64
@@ -129,13 +129,13 @@ func (f *catalogWatcher) syncSettings() {
 	}
 }
 
-// Functions returns the libraries of functions that this node's replica of the catalog has.
+// Functions returns the function libraries in this node's catalog state.
 func (c *Cluster) Functions() (f *catalog.Functions) {
 	c.store.read(func(s *catalog.State) { f = s.Functions() })
 	return f
 }
 
-// flush calls the hook if scripts were flushed since this node became a member.
+// syncScriptFlush calls the ScriptsFlushed hook if the script cache has been flushed since the previous poll.
 func (f *catalogWatcher) syncScriptFlush() {
 	var epoch uint64
 	f.c.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
@@ -145,9 +145,10 @@ func (f *catalogWatcher) syncScriptFlush() {
 	f.flushEpoch = &epoch
 }
 
-// judge decides which members are suspected to be down. On the data path the word of gossip or the catalog is
-// enough. For control messages only gossip counts, as a member needs them to come back. A member that has left
-// and has no shards is not suspected: it still answers what it was asked, and gets nothing more.
+// updateSuspicion decides which members are suspected of being down. For the data path, either gossip or the catalog is
+// enough. For control messages only gossip counts, because a member that is marked down needs them to recover. A member
+// that has left gossip and has no shards is not suspected, because it still responds to outstanding requests and
+// receives no new ones.
 func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range d.Members {
@@ -158,7 +159,7 @@ func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 			unresponsive[f.c.actorAddr(m)] = down
 		}
 	}
-	for i := range d.Members { // another member may have the address by now
+	for i := range d.Members { // A live member may have reused the address.
 		if m := &d.Members[i]; m.Number == d.Self || !f.c.nodes.unresponsive(m.ID) {
 			unresponsive[f.c.actorAddr(m)] = false
 		}
@@ -184,7 +185,7 @@ func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 	f.suspected = suspected
 }
 
-// tell logs which members are down, and what was lost.
+// logChanges logs changes in the members' states, as well as failovers and data losses.
 func (f *catalogWatcher) logChanges(d *topology.Topology) {
 	log := f.c.opts.Logger
 	for i := range d.Members {
@@ -197,19 +198,19 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 		}
 		switch down := m.State == topology.Down; {
 		case down && was != topology.Down && shardCount(d, m.Number) == 0 && f.last != nil && shardCount(f.last, m.Number) > 0:
-			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", shardCount(f.last, m.Number))
+			log.Warn("node down: its shards have been reassigned", "node", m.Name, "shards", shardCount(f.last, m.Number))
 		case down && was != topology.Down && shardCount(d, m.Number) == 0:
-			log.Warn("a node is down: it has no shards", "node", m.Name)
+			log.Warn("node down: no shards affected", "node", m.Name)
 		case down && was != topology.Down && d.CanFailOver(m.Number):
-			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", shardCount(d, m.Number))
+			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != topology.Down && m.DiskID != 0:
-			log.Warn("a node is down: its shards are served again when it is back, with the data that it has on its disk",
+			log.Warn("node down: its shards are unavailable until it restarts from disk",
 				"node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != topology.Down:
-			log.Warn("a node is down: its shards are not served until it is back, or forgotten",
+			log.Warn("node down: its shards are unavailable until it returns or is removed",
 				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
 		case !down && was == topology.Down:
-			log.Warn("a node is up again", "node", m.Name)
+			log.Warn("node up", "node", m.Name)
 		}
 	}
 	f.logMembershipChanges(d)
@@ -221,23 +222,23 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 	f.c.logLosses(known, d.Losses)
 }
 
-// tellTaken logs the takeovers since the last directory.
+// logFailovers logs the failovers that have occurred since the last topology.
 func (f *catalogWatcher) logFailovers(d *topology.Topology) {
 	name := func(n topology.MemberNumber) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
 		}
-		return "" // it has left since
+		return "" // The member has since been removed.
 	}
 	for _, t := range d.Failovers {
 		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
-			f.c.opts.Logger.Warn("a node has taken over the shards of another one, of which it has a copy", "node", name(t.To), "from", name(t.From),
+			f.c.opts.Logger.Warn("failover complete", "node", name(t.To), "from", name(t.From),
 				"shards", t.Shards, "silent", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }
 
-// tellMembers logs the changes of members since the last directory.
+// logMembershipChanges logs the members that have joined or left since the last topology.
 func (f *catalogWatcher) logMembershipChanges(d *topology.Topology) {
 	if f.last == nil {
 		return
@@ -250,15 +251,15 @@ func (f *catalogWatcher) logMembershipChanges(d *topology.Topology) {
 	for i := range f.last.Members {
 		switch m := &f.last.Members[i]; {
 		case same(d, m) || m.Number == f.last.Self:
-		case m.State == topology.Down || f.last.ClusterID != d.ClusterID: // the cluster was recovered
-			log.Warn("a node that was down is no member any more", "node", m.Name)
+		case m.State == topology.Down || f.last.ClusterID != d.ClusterID: // A recovery changes the cluster ID.
+			log.Warn("node removed from the cluster", "node", m.Name)
 		default:
-			log.Warn("a node has left: its shards were handed over first", "node", m.Name)
+			log.Warn("node left the cluster after draining", "node", m.Name)
 		}
 	}
 	for i := range d.Members {
 		if m := &d.Members[i]; !same(f.last, m) {
-			log.Info("a node has joined the cluster", "node", m.Name)
+			log.Info("node joined the cluster", "node", m.Name)
 		}
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A witness has a vote and no data. With two other nodes either of these may die: the witness and the one that is left are most
-// of the voters. When both have ended for good there is nothing that its catalog could tell anybody.
+// A witness votes but stores no data. In a cluster with two data nodes, either can fail, because the witness and the
+// other one form a majority. Once both are permanently gone, the witness's catalog is useless.
 
-// attend runs at a witness until it stops. Once all nodes that had shards have ended, and none has its data on a disk, it makes
-// the witness forget the cluster, and calls over. Else the next nodes would wait for the last ones, in place of founding a cluster
-// with what those have saved.
+// witnessLoop runs on a witness until the node stops. When all data nodes have stopped and none has a disk, it makes
+// the witness discard its catalog, and calls stop. New nodes would otherwise wait for the old ones, instead of
+// bootstrapping a cluster from the data that the old ones saved.
 func (c *Cluster) witnessLoop(stop func()) {
-	var since time.Time // when nobody was there any more
+	var since time.Time // when the last data node disappeared
 	for {
 		select {
 		case <-c.ctx.Done():
@@ -27,7 +27,7 @@ func (c *Cluster) witnessLoop(stop func()) {
 		case since.IsZero() && !left:
 			since = time.Now()
 		case left || time.Since(since) > clusterGoneTimeout:
-			c.opts.Logger.Warn("all nodes with shards have ended, and none of them has a disk: this witness waits for a new cluster")
+			c.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
 			c.nodeDir.dropLogOnClose.Store(true)
 			stop()
 			return
@@ -35,7 +35,8 @@ func (c *Cluster) witnessLoop(stop func()) {
 	}
 }
 
-// keepers tells whether a member that keeps keys is up, or will be back with them; if not, whether all have said that they end.
+// dataNodeStatus reports whether any data node is alive or can return with its data. If not, left reports whether all
+// of them announced their departure.
 func (c *Cluster) dataNodeStatus() (alive, left bool) {
 	left = true
 	for _, m := range c.store.topology().Members {
@@ -51,7 +52,7 @@ func (c *Cluster) dataNodeStatus() (alive, left bool) {
 	return false, left
 }
 
-// Witnessed tells whether there is a witness.
+// HasWitness reports whether the cluster has a witness.
 func HasWitness(d *topology.Topology) bool {
 	for i := range d.Members {
 		if d.Members[i].Witness {

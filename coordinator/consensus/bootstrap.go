@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
-// Bootstrap is Found for a group that is new.
+// Bootstrap calls BootstrapAt for a brand-new group.
 func Bootstrap(id uint64, initial []byte) (wal.State, wal.Update, error) {
 	return BootstrapAt(id, 1, 1, initial)
 }
 
-// Found returns the first state of a group with one replica, and the update that must be saved before it
-// starts. initial is the machine's snapshot. The state begins with it, at an entry that no log has, so that
-// replicas that join are sent the snapshot and learn the configuration.
+// BootstrapAt returns the initial state of a single-node group, and the update that must be saved before the node
+// starts. initial is the machine's snapshot. The state starts with a snapshot at an index that no log contains, so
+// joining nodes are sent that snapshot and learn the configuration from it.
 func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update, error) {
 	if len(initial) > MaxSnapshot {
 		return wal.State{}, wal.Update{}, fmt.Errorf("%w: initial state of %d bytes", ErrTooLarge, len(initial))
@@ -30,18 +30,17 @@ func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update,
 	return s, wal.Update{Snapshot: &s.Snapshot, Reset: true, HardState: s.HardState, Sync: true}, err
 }
 
-// Salvage applies the entries of the log that are not known to be committed, as a quorum that is gone may have
-// committed them. It returns an index and a term above all that this replica knows. The replica must not be
-// used afterwards.
+// Salvage applies the log entries that are not known to be committed, because a lost quorum may have committed them. It
+// returns an index and a term greater than any that this node knows. The node must not be used afterwards.
 func (r *Node) Salvage() (index, term uint64, err error) {
 	last, err := r.store.LastIndex()
 	if err != nil {
-		return 0, 0, fmt.Errorf("replica: %w", err)
+		return 0, 0, fmt.Errorf("consensus: %w", err)
 	}
 	if last > r.applied {
 		rest, err := r.store.Entries(r.applied+1, last+1, math.MaxUint64)
 		if err != nil {
-			return 0, 0, fmt.Errorf("replica: %w", err)
+			return 0, 0, fmt.Errorf("consensus: %w", err)
 		}
 		for _, e := range rest {
 			if e.GetType() == pb.EntryNormal && len(e.GetData()) > 0 {

@@ -9,25 +9,24 @@ import (
 )
 
 var (
-	// ErrChanging means that a change of the configuration is under way; one at a
-	// time is.
-	ErrChangeInProgress = errors.New("replica: the configuration is changing")
-	// ErrChange refuses a change that makes no sense.
-	ErrInvalidChange = errors.New("replica: bad change of the configuration")
-	// ErrBehind refuses to promote a learner that is silent or lags: its vote may be
-	// needed at once.
-	ErrLearnerBehind = errors.New("replica: the learner is not up to date")
+	// ErrChangeInProgress means that another configuration change has not finished. Only one may run at a time.
+	ErrChangeInProgress = errors.New("consensus: configuration change in progress")
+	// ErrInvalidChange means that a change is not valid for the current configuration.
+	ErrInvalidChange = errors.New("consensus: invalid configuration change")
+	// ErrLearnerBehind means that a learner cannot be promoted because it is unresponsive or lagging. Its vote could be
+	// needed immediately.
+	ErrLearnerBehind = errors.New("consensus: learner is not up to date")
 )
 
 const (
-	// MaxMembers bounds the replicas of a group, learners included.
+	// MaxMembers is the maximum number of nodes in a group, including learners.
 	MaxMembers = 1023
-	// promoteLag is how many entries a learner may lag and still be promoted.
+	// maxPromoteLag is how many entries a learner may be behind and still be promoted.
 	maxPromoteLag = 256
 )
 
-// Conf is who replicates the group. While it is joint, between two configurations,
-// a majority of both Voters and Outgoing decides.
+// Conf is the membership of a Raft group. In a joint configuration, decisions need a majority of both Voters and
+// Outgoing.
 type Conf struct {
 	Voters, Learners       []uint64
 	Outgoing, LearnersNext []uint64
@@ -43,83 +42,83 @@ func sorted(ids []uint64) []uint64 {
 	return ids
 }
 
-// Joint tells whether a change of several replicas is under way.
+// Joint reports whether the group is in a joint configuration, in which several nodes change roles at once.
 func (c Conf) Joint() bool { return len(c.Outgoing) > 0 }
 
-// Votes tells whether the replica is a voter.
+// IsVoter reports whether id is a current or outgoing voter.
 func (c Conf) IsVoter(id uint64) bool {
 	return slices.Contains(c.Voters, id) || slices.Contains(c.Outgoing, id)
 }
 
-// Has tells whether the replica is in the group.
+// Contains reports whether id is a voter or a learner.
 func (c Conf) Contains(id uint64) bool { return c.IsVoter(id) || slices.Contains(c.Learners, id) }
 
-// alone tells whether it is the only voter.
+// isSoleVoter reports whether id is the only voter.
 func (c Conf) isSoleVoter(id uint64) bool {
 	return !c.Joint() && len(c.Voters) == 1 && c.Voters[0] == id
 }
 
-// check refuses a configuration that cannot be.
+// check returns an error if the configuration is invalid.
 func (c Conf) check() error {
 	both := slices.Concat(c.Voters, c.Learners)
 	slices.Sort(both)
 	switch {
 	case len(c.Voters) == 0 || len(both) > MaxMembers || len(c.Outgoing) > MaxMembers:
-		return invalidMessage("%d voters of %d", len(c.Voters), len(both))
+		return invalidMessage("invalid group size: %d voters among %d nodes", len(c.Voters), len(both))
 	case both[0] == 0 || len(slices.Compact(both)) != len(c.Voters)+len(c.Learners):
-		return invalidMessage("an id twice, or 0")
+		return invalidMessage("duplicate or zero node ID")
 	case len(slices.Compact(slices.Clone(c.Outgoing))) != len(c.Outgoing) || len(slices.Compact(slices.Clone(c.LearnersNext))) != len(c.LearnersNext):
-		return invalidMessage("an id twice")
+		return invalidMessage("duplicate node ID")
 	}
 	for _, id := range c.LearnersNext {
 		if !slices.Contains(c.Outgoing, id) || slices.Contains(both, id) {
-			return invalidMessage("a voter to be a learner that is none")
+			return invalidMessage("pending learner is not an outgoing voter")
 		}
 	}
 	for _, id := range c.Learners {
 		if slices.Contains(c.Outgoing, id) {
-			return invalidMessage("a learner that votes")
+			return invalidMessage("learner is also an outgoing voter")
 		}
 	}
 	return nil
 }
 
-// ChangeKind is what happens to a replica.
+// ChangeKind is the type of a configuration change.
 type ChangeKind uint8
 
-// The kinds of changes.
+// Configuration changes.
 const (
 	AddLearner ChangeKind = iota + 1
-	// Promote makes a learner that is up to date a voter.
+	// Promote turns an up-to-date learner into a voter.
 	Promote
-	// AddVoter makes any replica a voter, which counts before it has anything: who
-	// adds a second one that does not answer has lost the group.
+	// AddVoter makes any node a voter immediately, before it has any data. Adding an unresponsive second voter makes
+	// the group lose quorum.
 	AddVoter
-	// Demote makes a voter a learner.
+	// Demote turns a voter into a learner.
 	Demote
 	Remove
 )
 
-// Change is one of the changes that are made at once.
+// Change is a change to one node's role.
 type Change struct {
 	Kind ChangeKind
 	ID   uint64
 }
 
-// ProposeConf proposes to change the configuration; several changes take effect
-// together. The ticket's outcome comes when the change is complete.
+// ProposeConf proposes configuration changes, which take effect together. The ticket's Outcome is delivered when the
+// change is complete.
 func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	switch {
 	case !r.isLeader():
 		return 0, &NotLeaderError{r.lead}
 	case !r.settled() || r.change != nil || r.conf.Joint():
-		// raft would put an empty entry in the change's place, and say nothing.
+		// raft would silently replace the change with an empty entry.
 		return 0, ErrChangeInProgress
 	}
 	next, cc := r.conf, &pb.ConfChangeV2{}
 	for i, c := range changes {
 		if slices.ContainsFunc(changes[:i], func(o Change) bool { return o.ID == c.ID }) {
-			return 0, fmt.Errorf("%w: %d twice", ErrInvalidChange, c.ID)
+			return 0, fmt.Errorf("%w: node %d appears twice", ErrInvalidChange, c.ID)
 		}
 		single, err := r.toRaftChange(c)
 		if err != nil {
@@ -129,7 +128,7 @@ func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 		next = next.withChange(c)
 	}
 	if err := next.check(); err != nil || len(changes) == 0 {
-		return 0, fmt.Errorf("%w: leads to voters %v, learners %v", ErrInvalidChange, next.Voters, next.Learners)
+		return 0, fmt.Errorf("%w: result would be voters %v, learners %v", ErrInvalidChange, next.Voters, next.Learners)
 	}
 	if err := r.node.ProposeConfChange(cc); err != nil {
 		return 0, ErrOverloaded
@@ -139,7 +138,7 @@ func (r *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	return r.lastTicket, nil
 }
 
-// single checks a change against the configuration, and returns it as raft has it.
+// toRaftChange validates c against the current configuration and converts it to raft's representation.
 func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 	voter, learner := slices.Contains(r.conf.Voters, c.ID), slices.Contains(r.conf.Learners, c.ID)
 	var kind pb.ConfChangeType
@@ -162,7 +161,7 @@ func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 		valid = false
 	}
 	if !valid {
-		return nil, fmt.Errorf("%w: kind %d of %d, with voters %v and learners %v", ErrInvalidChange, c.Kind, c.ID, r.conf.Voters, r.conf.Learners)
+		return nil, fmt.Errorf("%w: change kind %d for node %d, with voters %v and learners %v", ErrInvalidChange, c.Kind, c.ID, r.conf.Voters, r.conf.Learners)
 	}
 	return &pb.ConfChangeSingle{Type: kind.Enum(), NodeId: &c.ID}, nil
 }
@@ -170,14 +169,14 @@ func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 func (r *Node) upToDate(id uint64) bool {
 	for _, p := range r.peers() {
 		if p.ID == id {
-			// Match is 0 until it has answered; all are taken for active at first.
+			// New peers start out as active, but Match is 0 until they respond.
 			return p.Active && p.Match > 0 && p.Match+maxPromoteLag >= r.applied
 		}
 	}
 	return false
 }
 
-// after returns the configuration that a change leads to.
+// withChange returns the configuration that results from applying ch.
 func (c Conf) withChange(ch Change) Conf {
 	without := func(ids []uint64) []uint64 {
 		return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == ch.ID })

@@ -1,25 +1,22 @@
-// Package replica drives one raft group's replica on this node, on the RawNode of
-// go.etcd.io/raft, and applies what the group has agreed on to a Machine.
+// Package consensus runs one node of a Raft group on top of the RawNode in go.etcd.io/raft, and applies committed
+// entries to a Machine.
 //
-// It is a plain state machine. Messages, ticks and requests go in; Ready hands out
-// what must be saved and sent, in raft's order:
+// A Node is a pure state machine. The caller feeds it messages, ticks and requests, and then handles each Ready in this
+// order:
 //
-//	rd := r.Ready()
-//	send(rd.Now)          // a leader need not have saved what it sends
-//	log.Save(group, rd.Save)
-//	send(rd.Later)        // votes and acknowledgements promise that it is saved
-//	done, err := r.Advance()
+//  1. Send Ready.BeforeSave. A leader may send entries before it has saved them.
+//  2. Write Ready.Save to the log.
+//  3. Send Ready.AfterSave. Votes and acknowledgements must not be sent until their state is durable.
+//  4. Call Advance, which applies committed entries and reports the requests that have finished.
 //
-// and Advance applies what is committed and tells which requests are over. Nothing
-// else is called between Ready and Advance. There is no goroutine, clock, socket or
-// file here, and randomness is seeded: package runner ties a replica to a log, a
-// ticker and a network, a simulation ties it to its own.
+// No other method may be called between Ready and Advance. The package has no goroutines, clocks, sockets or files, and
+// its randomness is seeded. Package runner connects a Node to a log, a ticker and a network, and simulations supply
+// their own.
 //
-// A group begins with one replica that bootstraps it, with itself as the only
-// voter. All others start empty, are added by the leader, and learn everything from
-// it. A replica whose log is lost must come back under a new id: its old one has
-// made promises.
+// A group starts with one node, which bootstraps it as the only voter. All other nodes start empty, are added by the
+// leader and receive the state from it. A node that loses its log must return under a new ID, because the old ID has
+// cast votes and acknowledged entries.
 //
-// PreVote and CheckQuorum are on. The replica counts the ticks to an election
-// itself, so that they come from its seed and not from the system's randomness.
+// PreVote and CheckQuorum are enabled. The Node runs its own election timer, so that timeouts derive from its seed
+// rather than from system randomness.
 package consensus

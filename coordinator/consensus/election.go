@@ -2,7 +2,7 @@ package consensus
 
 import "go.etcd.io/raft/v3"
 
-// random is SplitMix64.
+// splitMix64 is a seeded pseudo-random number generator.
 type splitMix64 uint64
 
 func (r *splitMix64) next() uint64 {
@@ -13,8 +13,8 @@ func (r *splitMix64) next() uint64 {
 	return z ^ z>>31
 }
 
-// election counts the ticks since a replica has last heard of a leader, or given
-// its vote, up to the limit at which it stands for election itself.
+// electionTimer counts the ticks since the node last received a message from the leader or granted a vote. The node
+// campaigns when the count reaches limit.
 type electionTimer struct {
 	random splitMix64
 	ticks  int
@@ -26,20 +26,20 @@ func (r *Node) resetElection() {
 	e.ticks, e.limit = 0, n+int(e.random.next()%uint64(n))
 }
 
-// sending is a snapshot on its way to a follower, which gets nothing else as long.
+// pendingSnapshot is a snapshot in flight to a follower, which receives no entries in the meantime.
 type pendingSnapshot struct {
 	to    uint64
 	ticks int
 }
 
-// Tick tells the replica that time passes.
+// Tick advances the node's logical clock by one tick.
 func (r *Node) Tick() {
 	if r.isLeader() {
 		r.node.Tick()
 		r.tickSnapshots()
 	} else {
-		// raft's own Tick would also hold elections, by a limit of the system's
-		// randomness; it only counts here, and the rest is below.
+		// raft's Tick would start elections based on system randomness. TickQuiesced only advances its clock, and
+		// tickElection does the rest.
 		r.node.TickQuiesced()
 		r.tickElection()
 	}
@@ -54,11 +54,10 @@ func (r *Node) tickElection() {
 		return
 	}
 	r.resetElection()
-	_ = r.node.Campaign() // refused while changes of the configuration are to be applied
+	_ = r.node.Campaign() // refused while a configuration change is waiting to be applied
 }
 
-// tickSnapshots gives up snapshots that were not answered: they may be lost, and
-// raft would wait for ever.
+// tickSnapshots times out unacknowledged snapshots. They may have been lost, and raft would wait for them forever.
 func (r *Node) tickSnapshots() {
 	for i := 0; i < len(r.pendingSnapshots); i++ {
 		s := &r.pendingSnapshots[i]
@@ -80,11 +79,11 @@ func (r *Node) trackSnapshot(to uint64) {
 	r.pendingSnapshots = append(r.pendingSnapshots, pendingSnapshot{to: to})
 }
 
-// ReportUnreachable tells that a message to a replica was not delivered.
+// ReportUnreachable records that a message to node id was not delivered.
 func (r *Node) ReportUnreachable(id uint64) { r.node.ReportUnreachable(id) }
 
-// ReportSnapshot tells whether the last snapshot to a replica was delivered. Who
-// cannot tell need not: the follower's answer tells, or none comes in time.
+// ReportSnapshot records whether the last snapshot sent to node id was delivered. Calling it is optional, because the
+// follower's response or a timeout has the same effect.
 func (r *Node) ReportSnapshot(id uint64, delivered bool) {
 	status := raft.SnapshotFinish
 	if !delivered {

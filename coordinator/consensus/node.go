@@ -13,76 +13,74 @@ import (
 )
 
 const (
-	// MaxProposal bounds the data of one entry.
+	// MaxProposal is the maximum size of an entry's data, in bytes.
 	MaxProposal = 1 << 20
-	// MaxSnapshot bounds a machine's snapshot, which is one message. For a machine with more there are no
-	// snapshots any more, and its log grows, see Status.Oversize.
+	// MaxSnapshot is the maximum size of a machine's snapshot, which must fit in one message. If the machine outgrows
+	// it, no more snapshots are taken and the log keeps growing. See Status.Oversize.
 	MaxSnapshot = 3712 << 10
-	// MaxMessage bounds one message.
+	// MaxMessage is the maximum size of a message, in bytes.
 	MaxMessage = MaxSnapshot + 256<<10
-	// MaxWaiting bounds the proposals, and the reads, that are under way.
+	// MaxWaiting limits the number of pending proposals and, separately, of pending reads.
 	MaxWaiting = 4096
 
-	maxAppend        = 256 << 10 // entries in one message; a larger one goes alone
-	maxInflight      = 64        // messages with entries to one follower, unanswered
-	maxInflightBytes = 4 << 20   // bytes of them
-	maxUncommitted   = 4 << 20   // bytes of a leader's log that are not agreed on yet
-	maxCommitted     = 4 << 20   // bytes that one Advance applies
+	maxAppend        = 256 << 10 // bytes of entries per message; a larger entry is sent alone
+	maxInflight      = 64        // unacknowledged append messages per follower
+	maxInflightBytes = 4 << 20   // total size of those messages
+	maxUncommitted   = 4 << 20   // bytes of uncommitted entries in the leader's log
+	maxCommitted     = 4 << 20   // bytes of entries applied per call to Advance
 )
 
 var (
-	// ErrOverloaded means that too much is under way; nothing was proposed.
-	ErrOverloaded = errors.New("replica: too many requests under way")
-	// ErrTooLarge means that data or a message exceeds its limit.
-	ErrTooLarge = errors.New("replica: too large")
-	// ErrDropped means that a proposal was certainly not carried out, and never will be, as other entries have
-	// replaced it.
-	ErrDropped = errors.New("replica: proposal dropped by a change of leader")
-	// ErrUnknown means that this replica cannot tell whether a proposal was carried out.
-	ErrUnknown = errors.New("replica: outcome unknown")
+	// ErrOverloaded means that too many requests are pending. Nothing was proposed.
+	ErrOverloaded = errors.New("consensus: too many pending requests")
+	// ErrTooLarge means that a proposal, snapshot or message exceeds its size limit.
+	ErrTooLarge = errors.New("consensus: size limit exceeded")
+	// ErrDropped means that a proposal was not applied and never will be, because other entries have replaced it.
+	ErrDropped = errors.New("consensus: proposal dropped by a leader change")
+	// ErrUnknown means that this node cannot determine whether a proposal was applied.
+	ErrUnknown = errors.New("consensus: outcome unknown")
 )
 
-// NotLeaderError refuses what only a leader may do.
+// NotLeaderError is returned for an operation that only the leader may perform.
 type NotLeaderError struct {
-	Leader uint64 // 0: not known
+	Leader uint64 // 0 if unknown
 }
 
 func (e *NotLeaderError) Error() string {
-	return fmt.Sprintf("replica: not the leader, which is %d", e.Leader)
+	return fmt.Sprintf("consensus: not the leader (current leader: %d)", e.Leader)
 }
 
 // Machine is the state machine that the group replicates.
 type Machine interface {
-	// Apply carries out an entry. The data may be kept, not changed.
+	// Apply applies a committed entry. It may retain data, but must not modify it.
 	Apply(index uint64, data []byte)
-	// Snapshot returns the state, for Restore. It is not changed afterwards.
+	// Snapshot returns the encoded state, for use with Restore. The machine must not modify the result afterwards.
 	Snapshot() []byte
-	// Restore replaces the state.
+	// Restore replaces the state with a snapshot.
 	Restore(data []byte) error
 }
 
-// Config of a replica; what is 0 has a default.
+// Config configures a Node. Zero values select the defaults.
 type Config struct {
-	// ID is the replica's own in its group, for good: a log that was written under
-	// one id must not be continued under another. 0 and the two greatest
-	// numbers are not allowed.
+	// ID permanently identifies the node in its group. A log that was written under one ID must never be continued
+	// under another. 0 and the two largest values are reserved.
 	ID      uint64
-	Machine Machine // in its initial state
-	// State is what the log has of the group.
+	Machine Machine // must be in its initial state
+	// State is the group's saved state, as loaded from the log.
 	State wal.State
-	// Seed makes elections and the names of reads differ between replicas, and
-	// between the lives of one: no two may have the same.
+	// Seed randomizes election timeouts and read request IDs. It must differ between nodes, and between restarts of one
+	// node.
 	Seed uint64
-	// ElectionTicks is how long a follower waits for a leader, at least, and at
-	// most almost twice as long: 10.
+	// ElectionTicks is the minimum number of ticks that a follower waits for a leader before it campaigns. The actual
+	// timeout is random, and less than twice as long. The default is 10.
 	ElectionTicks int
-	// HeartbeatTicks is how often a leader makes itself heard: 3.
+	// HeartbeatTicks is the number of ticks between a leader's heartbeats. The default is 3.
 	HeartbeatTicks int
-	// A snapshot is made after SnapshotEvery entries (4096) or SnapshotBytes of them (4 MiB). Up to KeepEntries (512)
-	// and KeepBytes (1 MiB) before it stay in the log, so that a replica that lags a little does not need the snapshot.
-	// The applied part of the log is therefore bounded by SnapshotBytes plus KeepBytes.
+	// A snapshot is taken after SnapshotEvery entries (default 4096) or SnapshotBytes of entry data (4 MiB). Up to
+	// KeepEntries (512) and KeepBytes (1 MiB) of earlier entries stay in the log, so that a slightly lagging node does
+	// not need the snapshot. The applied part of the log is therefore bounded by SnapshotBytes plus KeepBytes.
 	SnapshotEvery, SnapshotBytes, KeepEntries, KeepBytes uint64
-	// Warn, if set, logs unexpected events, Note raft's own messages, such as changes of the leader.
+	// Warn logs unexpected events, and Info logs the raft library's own warnings and errors. Either may be nil.
 	Warn, Info func(format string, args ...any)
 }
 
@@ -107,30 +105,31 @@ func setDefault[T int | uint64](v *T, d T) {
 	}
 }
 
-// Replica is one replica of a group. It is not safe for concurrent use.
+// Node is one voter or learner of a Raft group. It is not safe for concurrent use.
 type Node struct {
 	cfg   Config
 	node  *raft.RawNode
 	store *storage
 
-	// What is applied: to the machine, and of the configuration.
+	// The last applied entry, and the configuration as of that entry.
 	applied, appliedTerm uint64
 	conf                 Conf
 	confState            *pb.ConfState
 
-	// The last snapshot, and what came since.
+	// The indexes of the last snapshot and the last attempt to take one, and the bytes applied since that attempt.
 	snapshotIndex, snapshotAttemptIndex, bytesSince uint64
-	keptBytes                                       uint64 // of the applied entries that bytesSince does not count
-	oversize                                        int
-	unsavedSnapshot                                 *wal.Snapshot // made, and not saved yet
-	unsavedFirst                                    uint64
+	// Size of the applied entries in the log that bytesSince does not count.
+	keptBytes       uint64
+	oversize        int
+	unsavedSnapshot *wal.Snapshot
+	unsavedFirst    uint64
 
-	// As seen last.
+	// The last observed term, leader and role.
 	term, lead uint64
 	role       raft.StateType
 
 	election         electionTimer
-	pendingSnapshots []pendingSnapshot // snapshots to followers
+	pendingSnapshots []pendingSnapshot
 	lastTicket       uint64
 	proposals        []proposal
 	change           *pendingChange
@@ -138,10 +137,10 @@ type Node struct {
 	outcomes         []Outcome
 	changed          bool
 
-	ready *raft.Ready // handed out
+	ready *raft.Ready // the Ready that awaits Advance
 }
 
-// New returns the replica that continues from cfg.State.
+// New returns a Node that resumes from cfg.State.
 func New(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	r := &Node{cfg: cfg}
@@ -149,7 +148,7 @@ func New(cfg Config) (*Node, error) {
 	r.cfg.State = wal.State{}
 	r.confState = &pb.ConfState{}
 	if err := proto.Unmarshal(state.Snapshot.Conf, r.confState); err != nil {
-		return nil, fmt.Errorf("replica: configuration in the snapshot: %w", err)
+		return nil, fmt.Errorf("consensus: decode snapshot configuration: %w", err)
 	}
 	r.conf = confOf(r.confState)
 	store, err := newStorage(state, r.confState)
@@ -160,7 +159,7 @@ func New(cfg Config) (*Node, error) {
 	store.fresh = r.freshSnapshot
 	if state.Snapshot.Index > 0 {
 		if err := cfg.Machine.Restore(state.Snapshot.Data); err != nil {
-			return nil, fmt.Errorf("replica: snapshot at %d: %w", state.Snapshot.Index, err)
+			return nil, fmt.Errorf("consensus: restore snapshot at index %d: %w", state.Snapshot.Index, err)
 		}
 	}
 	r.applied, r.appliedTerm = state.Snapshot.Index, state.Snapshot.Term
@@ -175,7 +174,7 @@ func New(cfg Config) (*Node, error) {
 		Logger: logger{cfg.Info},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
+		return nil, fmt.Errorf("consensus: %w", err)
 	}
 	r.election.random = splitMix64(cfg.Seed)
 	r.reads.random = splitMix64(^cfg.Seed)
@@ -183,7 +182,7 @@ func New(cfg Config) (*Node, error) {
 	return r, nil
 }
 
-// observe notices changes of term, leader and role.
+// observe detects changes of term, leader and role.
 func (r *Node) observe() {
 	s := r.node.BasicStatus()
 	if s.GetTerm() != r.term || s.RaftState != r.role || r.election.limit == 0 {
@@ -197,40 +196,39 @@ func (r *Node) observe() {
 	}
 }
 
-// leads tells whether this replica is the leader, as far as it knows.
+// isLeader reports whether this node believes that it is the leader.
 func (r *Node) isLeader() bool { return r.role == raft.StateLeader }
 
-// settled tells whether it is a leader that has applied an entry of its own term:
-// then it has applied all that was agreed on before.
+// settled reports whether this node is the leader and has applied an entry from its own term, which implies that it has
+// applied everything committed in earlier terms.
 func (r *Node) settled() bool { return r.isLeader() && r.appliedTerm == r.term }
 
-// Status of a replica.
+// Status is a snapshot of a Node's state.
 type Status struct {
 	ID, Term uint64
-	Leader   uint64 // 0: not known
+	Leader   uint64 // 0 if unknown
 	IsLeader bool
-	// Settled: a leader that knows and has applied all that earlier ones agreed on.
+	// Settled is set if the node is the leader and has applied everything committed in earlier terms.
 	Settled         bool
 	Applied, Commit uint64
-	// Last is the end of the log, First its first entry, Snapshot the entry of the
-	// newest snapshot.
+	// First and Last are the indexes of the first and last log entries. Snapshot is the index of the latest snapshot.
 	First, Last, Snapshot uint64
-	LastTerm              uint64 // of the entry Last
-	LogBytes              uint64 // of the applied entries that are still in the log
-	// Oversize counts snapshots that were not made because of MaxSnapshot.
+	LastTerm              uint64 // term of the entry at Last
+	LogBytes              uint64 // size of the applied entries that are still in the log
+	// Oversize counts the snapshots that were skipped because they exceeded MaxSnapshot.
 	Oversize int
 	Conf     Conf
-	Peers    []Peer // what a leader knows of the others, by id
+	Peers    []Peer // the other nodes, sorted by ID; set only on the leader
 }
 
-// Peer is another replica, as its leader sees it.
+// Peer is another node of the group, as the leader sees it.
 type Peer struct {
-	ID, Match uint64 // its log is the leader's up to Match
+	ID, Match uint64 // the peer's log matches the leader's up to index Match
 	Learner   bool
-	Active    bool // heard of since the last check of the quorum
+	Active    bool // the peer has responded since the last quorum check
 }
 
-// Status returns it. Slices are not changed afterwards.
+// Status returns the node's current status. The node never modifies the returned slices.
 func (r *Node) Status() Status {
 	b := r.node.BasicStatus()
 	first, _ := r.store.FirstIndex()
@@ -243,7 +241,7 @@ func (r *Node) Status() Status {
 	}
 }
 
-// peers lists the others, in order; raft visits them in the order of ids.
+// peers returns the other nodes sorted by ID, which is the order in which raft visits them.
 func (r *Node) peers() []Peer {
 	if !r.isLeader() {
 		return nil

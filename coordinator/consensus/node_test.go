@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// quiet is a world without faults, of voters 1 to n.
+// quiet returns a fault-free world with voters 1 to n.
 func quiet(t testing.TB, n int) *world {
 	w := newWorld(t, 1, faults{})
 	w.until("a leader", func() bool { return w.leader() != nil && w.leader().r.Status().Settled })
@@ -29,7 +29,7 @@ func (w *world) until(what string, ok func() bool) {
 	w.t.Helper()
 	for i := 0; !ok(); i++ {
 		if i > 20000 {
-			w.fail("waited for %s", what)
+			w.fail("timed out waiting for %s", what)
 		}
 		w.deliver()
 		if n := w.pick(); n.r != nil && !n.paused && i%4 == 0 {
@@ -67,7 +67,7 @@ func (w *world) put(n int) {
 	}
 }
 
-// TestReplace makes three voters five and replaces one, in one step.
+// TestReplace replaces one of five voters in a single configuration change, and then demotes the new one.
 func TestReplace(t *testing.T) {
 	w := quiet(t, 5)
 	w.put(3)
@@ -130,7 +130,7 @@ func TestRefusedChanges(t *testing.T) {
 	}
 	for _, data := range [][]byte{nil, make([]byte, MaxProposal+1)} {
 		if _, err := l.r.Propose(data); err == nil {
-			t.Errorf("a proposal of %d bytes", len(data))
+			t.Errorf("a proposal of %d bytes was accepted", len(data))
 		}
 	}
 	if err := l.r.TransferLeader(3); !errors.Is(err, ErrInvalidChange) {
@@ -138,10 +138,10 @@ func TestRefusedChanges(t *testing.T) {
 	}
 }
 
-// TestLostSnapshot: a snapshot whose delivery fails silently is sent again.
+// TestLostSnapshot verifies that a snapshot that is silently lost is sent again.
 func TestLostSnapshot(t *testing.T) {
 	w := quiet(t, 1)
-	w.put(60) // the log's beginning is gone
+	w.put(60) // The start of the log is compacted away.
 	w.add().start(false)
 	w.cut[[2]uint64{1, 2}] = true
 	w.changeTo(Change{AddLearner, 2})
@@ -157,9 +157,8 @@ func TestLostSnapshot(t *testing.T) {
 	}
 }
 
-// TestReadAfterRestart: a lone voter whose commit was not synced must not answer a
-// read before it has applied what it acknowledged in its last life; nor may it
-// answer a learner.
+// TestReadAfterRestart verifies that a sole voter whose commit index was not synced serves no read, for itself or a
+// learner, until it has applied everything that it acknowledged before the restart.
 func TestReadAfterRestart(t *testing.T) {
 	for seed := range uint64(20) {
 		w := quiet(t, 1)
@@ -169,7 +168,7 @@ func TestReadAfterRestart(t *testing.T) {
 		w.nodes[1].fs = w.nodes[1].fs.AfterPowerLoss(seed)
 		w.nodes[1].start(false)
 		w.net = nil
-		for range 3 { // at each moment of the restart
+		for range 3 { // Read at each stage of the restart.
 			w.nodes[1].read()
 			w.nodes[2].read()
 			if w.nodes[1].r.HasReady() {
@@ -182,7 +181,7 @@ func TestReadAfterRestart(t *testing.T) {
 	}
 }
 
-// TestReadOfLearner: the same, for a question that arrives at the wrong moment.
+// TestLearnerReadAfterRestart is like TestReadAfterRestart, for a learner's request that arrives at the worst time.
 func TestLearnerReadAfterRestart(t *testing.T) {
 	w := quiet(t, 1)
 	w.add().start(false)
@@ -207,12 +206,12 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg.Data, m) == nil && m.GetType() == pb.MsgReadIndexResp {
 				if responses++; m.GetIndex() < w.highest {
-					t.Fatalf("a read may go on at %d, %d was acknowledged", m.GetIndex(), w.highest)
+					t.Fatalf("read index is %d, but %d was acknowledged", m.GetIndex(), w.highest)
 				}
 			}
 		}
 		if rd.NeedsSave && !n.save(&rd.Save) {
-			t.Fatal("not saved")
+			t.Fatal("save failed")
 		}
 		if _, err := n.r.Advance(); err != nil {
 			t.Fatal(err)
@@ -222,7 +221,7 @@ func TestLearnerReadAfterRestart(t *testing.T) {
 		}
 	}
 	if responses == 0 {
-		t.Fatal("no answer")
+		t.Fatal("no response to the read")
 	}
 }
 
@@ -232,7 +231,7 @@ func (b *big) Apply(_ uint64, data []byte) { b.size += len(data) }
 func (b *big) Snapshot() []byte            { return make([]byte, b.size) }
 func (b *big) Restore(data []byte) error   { b.size = len(data); return nil }
 
-// TestOversize: a machine that is too big for a snapshot keeps its log.
+// TestOversize verifies that the log is not compacted while the machine is too large for a snapshot.
 func TestOversize(t *testing.T) {
 	log, err := wal.Open(vfs.NewMemory(), wal.Options{})
 	if err != nil {
@@ -274,7 +273,7 @@ func TestOversize(t *testing.T) {
 	}
 }
 
-// TestDamagedState: what a log cannot have had is refused.
+// TestDamagedState verifies that New rejects an inconsistent saved state.
 func TestDamagedState(t *testing.T) {
 	state, _, _ := Bootstrap(1, (&machine{}).Snapshot())
 	entry := func(i uint64) wal.Entry { return wal.Entry{Index: i, Term: 1} }
@@ -293,7 +292,7 @@ func TestDamagedState(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameWorld: nothing in a replica depends on anything but its input.
+// TestDeterminism verifies that a node's behavior depends only on its inputs.
 func TestDeterminism(t *testing.T) {
 	for seed := uint64(1); seed <= 8; seed++ {
 		a, b := newWorld(t, seed, faultsOf(seed)), newWorld(t, seed, faultsOf(seed))
@@ -301,7 +300,7 @@ func TestDeterminism(t *testing.T) {
 			a.step()
 			b.step()
 			if !slices.EqualFunc(a.net, b.net, func(x, y envelope) bool { return x.to == y.to && bytes.Equal(x.data, y.data) }) {
-				t.Fatalf("seed %d: the same seed runs in two ways", seed)
+				t.Fatalf("seed %d: two runs diverged", seed)
 			}
 		}
 		if a.stats != b.stats {
@@ -310,7 +309,7 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// messages are one of each type that replicas send.
+// messages returns one sample of each message type that nodes send.
 func messages(f *testing.F) [][]byte {
 	w := quiet(f, 3)
 	w.put(70)
@@ -330,8 +329,8 @@ func messages(f *testing.F) [][]byte {
 	return all
 }
 
-// FuzzAdmit: any bytes are refused or admitted, without a panic. Messages that are
-// well formed and lie are beyond it: replicas trust each other.
+// FuzzValidate verifies that validate never panics. Well-formed messages with false contents are out of scope, because
+// nodes trust each other.
 func FuzzValidate(f *testing.F) {
 	for _, m := range messages(f) {
 		f.Add(m)
@@ -385,7 +384,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		}
 		s, segments := r.Status(), log.Stats().Segments
 		if (s.Last+1-s.First)*size > limit || s.LogBytes > limit || segments > 4 {
-			t.Fatalf("the log has entries %d to %d, %d bytes and %d segments", s.First, s.Last, s.LogBytes, segments)
+			t.Fatalf("the log has entries %d to %d, with %d bytes in %d segments", s.First, s.Last, s.LogBytes, segments)
 		}
 		if _, err := r.Propose(make([]byte, size)); err != nil {
 			t.Fatal(err)

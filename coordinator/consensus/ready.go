@@ -11,14 +11,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
-// Message goes to the replica To, or is lost.
+// Message is an encoded Raft message for node To. It may be lost.
 type Message struct {
 	To   uint64
 	Data []byte
 }
 
-// Ready is what is to be done, in this order: send Now, save Save if Saves, send
-// Later, Advance.
+// Ready is a batch of work for the caller, who must send BeforeSave, write Save if NeedsSave is set, send AfterSave,
+// and then call Advance.
 type Ready struct {
 	BeforeSave []Message
 	NeedsSave  bool
@@ -26,22 +26,22 @@ type Ready struct {
 	AfterSave  []Message
 }
 
-// Done is what has happened in Advance.
+// Result reports what happened during Advance.
 type Result struct {
 	Outcomes []Outcome
-	// Changed: another term, leader, role or configuration than before.
+	// Changed is set if the term, leader, role or configuration has changed.
 	Changed bool
 }
 
-// HasReady tells whether there is something to be done.
+// HasReady reports whether there is work for Ready to return.
 func (r *Node) HasReady() bool {
 	return r.unsavedSnapshot != nil || len(r.outcomes) > 0 || r.changed || r.node.HasReady()
 }
 
-// Ready returns what is to be done.
+// Ready returns the pending work. It must be followed by a call to Advance.
 func (r *Node) Ready() Ready {
 	if r.ready != nil {
-		panic("replica: Ready without Advance")
+		panic("consensus: Ready called twice without Advance")
 	}
 	rd := r.node.Ready()
 	r.ready = &rd
@@ -49,7 +49,7 @@ func (r *Node) Ready() Ready {
 	for _, m := range rd.Messages {
 		data, err := proto.Marshal(m)
 		if err != nil {
-			panic(fmt.Sprintf("replica: %s does not marshal: %v", m.GetType(), err))
+			panic(fmt.Sprintf("consensus: cannot marshal %s: %v", m.GetType(), err))
 		}
 		if m.GetType() == pb.MsgSnap {
 			r.trackSnapshot(m.GetTo())
@@ -65,9 +65,9 @@ func (r *Node) Ready() Ready {
 	return out
 }
 
-// promises tells which messages promise that what was agreed to is saved. A request
-// for votes counts among them, though raft does not ask for it: were the term that
-// it names forgotten in a crash, the same request could be made twice, of two logs.
+// requiresDurability reports whether a message may be sent only after the node's state has been saved. This includes
+// vote requests, although raft does not require it. If a crash erased the requested term, the node could repeat the
+// same request with a different log.
 func requiresDurability(t pb.MessageType) bool {
 	switch t {
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgPreVote:
@@ -76,7 +76,7 @@ func requiresDurability(t pb.MessageType) bool {
 	return false
 }
 
-// save is what must be saved: of raft, and the snapshot that was made here.
+// buildUpdate returns what must be saved: raft's output, and any snapshot that was taken locally.
 func (r *Node) buildUpdate(rd *raft.Ready) wal.Update {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
@@ -95,13 +95,13 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 	meta := s.GetMetadata()
 	conf, err := proto.Marshal(meta.GetConfState())
 	if err != nil {
-		panic(fmt.Sprintf("replica: a configuration does not marshal: %v", err))
+		panic(fmt.Sprintf("consensus: cannot marshal configuration: %v", err))
 	}
 	return &wal.Snapshot{Index: meta.GetIndex(), Term: meta.GetTerm(), Conf: conf, Data: s.GetData()}
 }
 
-// Advance goes on after the last Ready is done with: it applies what is committed,
-// and makes a snapshot if it is time. After an error the replica is of no use.
+// Advance must be called once the last Ready has been handled. It applies committed entries and takes a snapshot if one
+// is due. After an error the node must not be used.
 func (r *Node) Advance() (Result, error) {
 	rd := r.ready
 	r.ready = nil
@@ -127,15 +127,15 @@ func (r *Node) Advance() (Result, error) {
 	return d, nil
 }
 
-// stored takes over what is saved now.
+// applySaved updates the in-memory state to match what the caller has just saved.
 func (r *Node) applySaved(rd *raft.Ready) error {
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
 		if err := r.cfg.Machine.Restore(s.GetData()); err != nil {
-			return fmt.Errorf("replica: snapshot at %d: %w", meta.GetIndex(), err)
+			return fmt.Errorf("consensus: restore snapshot at index %d: %w", meta.GetIndex(), err)
 		}
 		if err := r.store.ApplySnapshot(&pb.Snapshot{Metadata: meta}); err != nil {
-			return fmt.Errorf("replica: %w", err)
+			return fmt.Errorf("consensus: %w", err)
 		}
 		r.applied, r.appliedTerm = meta.GetIndex(), meta.GetTerm()
 		r.snapshotIndex, r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, r.applied, 0, 0
@@ -143,7 +143,7 @@ func (r *Node) applySaved(rd *raft.Ready) error {
 		r.abandonProposals()
 	}
 	if err := r.store.Append(rd.Entries); err != nil {
-		return fmt.Errorf("replica: %w", err)
+		return fmt.Errorf("consensus: %w", err)
 	}
 	if raft.IsEmptyHardState(rd.HardState) {
 		return nil
@@ -155,7 +155,7 @@ func (r *Node) setConf(c *pb.ConfState) {
 	r.confState, r.conf, r.changed = pb.EnsureConfState(c), confOf(c), true
 }
 
-// apply carries out one committed entry.
+// apply applies one committed entry.
 func (r *Node) apply(e *pb.Entry) error {
 	data := e.GetData()
 	r.bytesSince += uint64(len(data))
@@ -170,9 +170,9 @@ func (r *Node) apply(e *pb.Entry) error {
 	}
 	cc := &pb.ConfChangeV2{}
 	if err := proto.Unmarshal(data, cc); err != nil || e.GetType() != pb.EntryConfChangeV2 {
-		return fmt.Errorf("replica: entry %d is no change of the configuration: %v", e.GetIndex(), err)
+		return fmt.Errorf("consensus: entry %d is not a valid configuration change: %v", e.GetIndex(), err)
 	}
-	// raft may ask for a snapshot in between: it is of what is applied until now.
+	// raft may request a snapshot during this call, so applied must not be advanced yet.
 	next := r.node.ApplyConfChange(cc)
 	r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
 	r.setConf(next)
@@ -181,19 +181,18 @@ func (r *Node) apply(e *pb.Entry) error {
 	return nil
 }
 
-// freshSnapshot is what raft sends to a follower that lags too far.
+// freshSnapshot takes a snapshot of the current state, which raft sends to a follower that is too far behind.
 func (r *Node) freshSnapshot() (*pb.Snapshot, error) {
 	data := r.cfg.Machine.Snapshot()
 	if len(data) > MaxSnapshot {
-		r.cfg.Warn("replica: a snapshot of %d bytes cannot be sent", len(data))
+		r.cfg.Warn("consensus: snapshot of %d bytes is too large to send", len(data))
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	index, term := r.applied, r.appliedTerm
 	return &pb.Snapshot{Data: data, Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: r.confState}}, nil
 }
 
-// compact makes a snapshot of the machine, to be saved with the next Ready, and
-// shortens the log.
+// compact snapshots the machine if that is due, and trims the log. The snapshot is saved with the next Ready.
 func (r *Node) compact() error {
 	if r.applied-r.snapshotAttemptIndex < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.snapshotAttemptIndex) {
 		return nil
@@ -208,11 +207,11 @@ func (r *Node) compact() error {
 	r.unsavedFirst = 0
 	var keep uint64
 	keep, r.keptBytes = r.store.suffix(r.applied, r.cfg.KeepEntries, r.cfg.KeepBytes)
-	// The entry that is kept before the first one tells its term only.
+	// The entry at index keep is retained only for its term.
 	if first, _ := r.store.FirstIndex(); keep >= first {
 		r.unsavedFirst = keep
 		if err := r.store.Compact(keep); err != nil && !errors.Is(err, raft.ErrCompacted) {
-			return fmt.Errorf("replica: %w", err)
+			return fmt.Errorf("consensus: %w", err)
 		}
 	}
 	return nil

@@ -6,28 +6,28 @@ import (
 	"slices"
 )
 
-// Outcome tells how a request ended: Err is nil when it is carried out and applied
-// here, ErrDropped or ErrUnknown.
+// Outcome reports how a request ended. Err is nil if the request succeeded and has been applied locally, and is
+// otherwise ErrDropped or ErrUnknown.
 type Outcome struct {
 	Ticket uint64
 	Err    error
 }
 
-// proposal is one that is under way, of a leader's term.
+// proposal is a pending proposal, and the term in which it was made.
 type proposal struct{ term, ticket uint64 }
 
-// change is a proposal to change the configuration.
+// pendingChange is a pending configuration change.
 type pendingChange struct {
 	proposal
-	applied bool // but the configuration may still be joint
+	applied bool // the entry has been applied, but the configuration may still be joint
 }
 
 func (r *Node) finish(ticket uint64, err error) {
 	r.outcomes = append(r.outcomes, Outcome{ticket, err})
 }
 
-// Propose proposes an entry, at the leader. The ticket's outcome comes with a later
-// Advance; it may not come at all while there is no leader.
+// Propose appends an entry to the log, and must be called on the leader. A later Advance delivers the ticket's Outcome,
+// though none may arrive while the group has no leader.
 func (r *Node) Propose(data []byte) (ticket uint64, err error) {
 	switch {
 	case !r.isLeader():
@@ -35,22 +35,21 @@ func (r *Node) Propose(data []byte) (ticket uint64, err error) {
 	case len(data) > MaxProposal:
 		return 0, fmt.Errorf("%w: proposal of %d bytes", ErrTooLarge, len(data))
 	case len(data) == 0:
-		return 0, fmt.Errorf("replica: an empty proposal")
+		return 0, fmt.Errorf("consensus: empty proposal")
 	case len(r.proposals) >= MaxWaiting:
 		return 0, ErrOverloaded
 	}
 	if err := r.node.Propose(data); err != nil {
-		return 0, ErrOverloaded // or a transfer of the leadership under way
+		return 0, ErrOverloaded // This also happens during a leadership transfer.
 	}
 	r.lastTicket++
 	r.proposals = append(r.proposals, proposal{r.term, r.lastTicket})
 	return r.lastTicket, nil
 }
 
-// settleProposals finds the proposal that an applied entry was. Only the leader of a
-// term appends entries of that term, and it appends those with data in the order of
-// its proposals: the first one of the term that waits is it. Terms never fall in a
-// log, so what waits of an earlier term is lost.
+// resolveProposals matches an applied entry to its proposal. Only a term's leader appends entries in that term, and it
+// appends proposals in order, so an entry with data belongs to the term's oldest pending proposal. Terms never decrease
+// within a log, so pending proposals from earlier terms have been dropped.
 func (r *Node) resolveProposals(term uint64, hasData bool) {
 	for len(r.proposals) > 0 && r.proposals[0].term < term {
 		r.finish(r.proposals[0].ticket, ErrDropped)
@@ -62,9 +61,8 @@ func (r *Node) resolveProposals(term uint64, hasData bool) {
 	}
 }
 
-// settleChange ends the change of the configuration that waits: with the entry of
-// its term that changes it, or, if that makes it joint, with the one that leaves
-// it again, by whichever leader.
+// resolveChange completes the pending configuration change when its entry is applied. If that entry starts a joint
+// configuration, the change completes with the entry that leaves it, whichever leader appends that.
 func (r *Node) resolveChange(term uint64, isConfChange bool) {
 	c := r.change
 	if c == nil {
@@ -82,8 +80,8 @@ func (r *Node) resolveChange(term uint64, isConfChange bool) {
 	r.change = nil
 }
 
-// loseProposals is for a snapshot that takes the place of entries: whether
-// proposals were among them cannot be told.
+// abandonProposals fails all pending proposals with ErrUnknown. It is called when a snapshot replaces the log, because
+// the snapshot may or may not include them.
 func (r *Node) abandonProposals() {
 	for _, p := range r.proposals {
 		r.finish(p.ticket, ErrUnknown)
@@ -95,38 +93,37 @@ func (r *Node) abandonProposals() {
 	}
 }
 
-// TransferLeader asks another voter to take over; whether it does shows in Status.
+// TransferLeader starts transferring leadership to another voter. Status shows whether the transfer succeeds.
 func (r *Node) TransferLeader(to uint64) error {
 	switch {
 	case !r.isLeader():
 		return &NotLeaderError{r.lead}
 	case !r.conf.IsVoter(to) || to == r.cfg.ID:
-		return fmt.Errorf("%w: the leadership is not for %d", ErrInvalidChange, to)
+		return fmt.Errorf("%w: cannot transfer leadership to node %d", ErrInvalidChange, to)
 	}
 	r.node.TransferLeader(to)
 	return nil
 }
 
-// reads are those under way. Each asks the leader for an index up to which to
-// apply; all that come while one question is open share the next.
+// readQueue holds the pending reads. Each needs a commit index from the leader. Only one ReadIndex request is in flight
+// at a time, and all reads that arrive in the meantime share the next one.
 type readQueue struct {
 	random    splitMix64
-	waiting   []uint64 // tickets, not asked for
-	inFlight  []uint64 // tickets of the open question
-	requestID uint64   // of the question; never one of an earlier life
-	ticks     int      // since it was asked
+	waiting   []uint64 // tickets for the next request
+	inFlight  []uint64 // tickets of the request in flight
+	requestID uint64   // random, so that it never matches a request from before a restart
+	ticks     int      // ticks since the request was sent
 	confirmed []confirmedReads
 }
 
-// confirmed are reads that are done once index is applied.
+// confirmedReads is a batch of reads that completes once index has been applied.
 type confirmedReads struct {
 	index   uint64
 	tickets []uint64
 }
 
-// ReadIndex asks for the right to read. When the outcome comes, the machine has
-// applied all that was agreed on before the call, by anybody. It works on followers
-// and learners too, and it waits while there is no leader.
+// ReadIndex starts a linearizable read. When the Outcome is delivered, the machine has applied every entry that was
+// committed before the call. It also works on followers and learners, and waits while there is no leader.
 func (r *Node) ReadIndex() (ticket uint64, err error) {
 	q := &r.reads
 	n := len(q.waiting) + len(q.inFlight)
@@ -142,9 +139,9 @@ func (r *Node) ReadIndex() (ticket uint64, err error) {
 	return r.lastTicket, nil
 }
 
-// ask asks the leader, if there is somebody who waits and no question is open. A
-// leader itself must first be settled: a lone voter's raft would answer at once
-// with a commit that may be older than what it acknowledged in an earlier life.
+// requestReadIndex sends a ReadIndex request if reads are waiting and none is in flight. A leader must be settled
+// first, because as a sole voter, raft would respond immediately with a commit index that may predate what the node
+// acknowledged before a restart.
 func (r *Node) requestReadIndex() {
 	q := &r.reads
 	if len(q.waiting) == 0 || len(q.inFlight) > 0 || r.lead == 0 || r.isLeader() && !r.settled() {
@@ -155,7 +152,7 @@ func (r *Node) requestReadIndex() {
 	r.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, q.requestID))
 }
 
-// askAgain forgets the open question: it or its answer may be lost.
+// requeue abandons the request in flight, which may have been lost, and queues its reads again.
 func (q *readQueue) requeue() {
 	if len(q.inFlight) > 0 {
 		q.waiting, q.inFlight = slices.Concat(q.inFlight, q.waiting), nil
@@ -169,7 +166,7 @@ func (r *Node) tickReads() {
 	r.requestReadIndex()
 }
 
-// answer takes in the answer to a question.
+// handleReadState processes the response to a ReadIndex request.
 func (r *Node) handleReadState(requestID []byte, index uint64) {
 	q := &r.reads
 	if len(q.inFlight) > 0 && len(requestID) == 8 && binary.LittleEndian.Uint64(requestID) == q.requestID {
@@ -178,7 +175,7 @@ func (r *Node) handleReadState(requestID []byte, index uint64) {
 	}
 }
 
-// settleReads ends the reads whose index is applied.
+// resolveReads completes the reads whose index has been applied.
 func (r *Node) resolveReads() {
 	q := &r.reads
 	q.confirmed = slices.DeleteFunc(q.confirmed, func(c confirmedReads) bool {

@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 200, "how many seeds to run")
-	first = flag.Uint64("seed", 1, "the first of them")
+	seeds = flag.Int("seeds", 200, "number of seeds to run")
+	first = flag.Uint64("seed", 1, "first seed to run")
 )
 
 func faultsOf(seed uint64) faults {
@@ -25,7 +25,7 @@ func faultsOf(seed uint64) faults {
 	return faults{drop: 0.1, double: 0.1, crash: 0.003, part: 0.01, pause: 0.005, change: 0.03}
 }
 
-// step is one thing that happens.
+// step simulates one random event.
 func (w *world) step() {
 	w.deliver()
 	w.deliver()
@@ -74,7 +74,7 @@ func (n *node) read() {
 	}
 }
 
-// damage crashes, pauses and cuts off nodes.
+// injectFaults randomly crashes, pauses and partitions nodes.
 func (w *world) injectFaults() {
 	if n := w.pick(); n.r != nil && w.chance(w.f.crash) {
 		n.crash()
@@ -100,7 +100,7 @@ func (w *world) injectFaults() {
 	}
 }
 
-// change makes the group grow to five voters and replaces members from then on.
+// change grows the group to five voters, and then keeps replacing members.
 func (w *world) change() {
 	n := w.leader()
 	if n == nil {
@@ -134,7 +134,7 @@ func (w *world) change() {
 	n.work()
 }
 
-// leader returns a node that takes itself for the leader, the one of the latest term.
+// leader returns the node that claims leadership in the highest term, or nil.
 func (w *world) leader() *node {
 	var best *node
 	var term uint64
@@ -148,7 +148,7 @@ func (w *world) leader() *node {
 	return best
 }
 
-// settle ends all faults and waits until everybody has everything.
+// settle stops all faults and waits until every node has caught up.
 func (w *world) settle() {
 	w.f = faults{}
 	clear(w.cut)
@@ -186,10 +186,10 @@ func (w *world) settle() {
 	for _, id := range w.ids {
 		w.t.Logf("%d: %+v", id, w.nodes[id].r.Status())
 	}
-	w.fail("does not settle")
+	w.fail("the group did not converge")
 }
 
-// settled tells whether all members of the leader's group have what it has.
+// settled reports whether every member of the leader's group has caught up with it.
 func (w *world) settled(l *node) bool {
 	s := l.r.Status()
 	if s.Conf.Joint() {
@@ -216,15 +216,14 @@ func (w *world) run(steps int) stats {
 	w.settle()
 	for data := range w.acked {
 		if at := w.at[data]; at == 0 || at > w.highest {
-			w.fail("%s was acknowledged and is lost", data)
+			w.fail("%s was acknowledged but lost", data)
 		}
 	}
 	return w.stats
 }
 
-// TestSeeds runs a group that grows from one voter to five and goes on replacing
-// members, under drops, doubles, reordering, partitions, pauses and crashes with
-// torn logs.
+// TestSeeds simulates a group that grows from one voter to five and keeps replacing members, under message loss,
+// duplication and reordering, partitions, pauses, and crashes that tear the log.
 func TestSeeds(t *testing.T) {
 	var all stats
 	for i := range uint64(*seeds) {
@@ -245,6 +244,6 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%+v", all)
 	if *seeds >= 200 && (all.Crashes < 200 || all.Torn == 0 || all.Restored < 500 || all.Changes < 1000 || all.Joint == 0 ||
 		all.Dropped == 0 || all.Reads < 1000 || all.Terms < 500 || all.Most < 5) {
-		t.Error("the seeds do not meet what they are for")
+		t.Error("the seeds did not cover all scenarios")
 	}
 }

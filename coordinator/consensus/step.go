@@ -9,15 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ErrMessage refuses a message that no replica sends.
-var ErrInvalidMessage = errors.New("replica: bad message")
+// ErrInvalidMessage is returned for a message that no correct node would send.
+var ErrInvalidMessage = errors.New("consensus: invalid message")
 
 func invalidMessage(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalidMessage, fmt.Sprintf(format, args...))
 }
 
-// Step takes in a message of another replica. An error means that it was refused,
-// and that nothing has changed. The bytes are not kept.
+// Step processes a message from another node. If it returns an error, the message was rejected and nothing has changed.
+// It does not retain msg.
 func (r *Node) Step(msg []byte) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("%w: message of %d bytes", ErrTooLarge, len(msg))
@@ -30,10 +30,10 @@ func (r *Node) Step(msg []byte) error {
 		return err
 	}
 	if m.GetType() == pb.MsgReadIndex && !r.settled() {
-		return nil // see ask; whoever asks will ask again
+		return nil // See requestReadIndex. The sender will retry.
 	}
 	if err := r.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
-		return fmt.Errorf("replica: %w", err)
+		return fmt.Errorf("consensus: %w", err)
 	}
 	r.observe()
 	switch m.GetType() {
@@ -49,14 +49,14 @@ func (r *Node) Step(msg []byte) error {
 	return nil
 }
 
-// admit refuses what raft does not expect to be sent and would answer with a panic.
+// validate rejects messages that raft does not expect and that would make it panic.
 func (r *Node) validate(m *pb.Message) error {
 	from := m.GetFrom()
 	if m.GetTo() != r.cfg.ID || from == r.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
-		return invalidMessage("from %d to %d, here is %d", from, m.GetTo(), r.cfg.ID)
+		return invalidMessage("message from %d to %d received by node %d", from, m.GetTo(), r.cfg.ID)
 	}
 	if (m.GetTerm() == 0) != (m.GetType() == pb.MsgReadIndex) || len(m.GetResponses()) > 0 {
-		return invalidMessage("%s of term %d", m.GetType(), m.GetTerm())
+		return invalidMessage("%s with term %d", m.GetType(), m.GetTerm())
 	}
 	if n := len(m.GetContext()); n != 0 && n != 8 && m.GetType() != pb.MsgVote {
 		return invalidMessage("context of %d bytes", n)
@@ -68,21 +68,21 @@ func (r *Node) validate(m *pb.Message) error {
 	case pb.MsgSnap:
 		return validateSnapshot(m)
 	case pb.MsgHeartbeat:
-		// A leader commits here only what was acknowledged from here.
+		// A leader sends a commit index only up to what this node has acknowledged.
 		if m.GetCommit() > last {
-			return invalidMessage("commit of %d, the log ends at %d: is it lost?", m.GetCommit(), last)
+			return invalidMessage("commit index %d is beyond the last log index %d: the log may have been lost", m.GetCommit(), last)
 		}
 	case pb.MsgAppResp:
 		if r.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == r.term {
-			return invalidMessage("acknowledgement of %d, the log ends at %d", m.GetIndex(), last)
+			return invalidMessage("acknowledged index %d is beyond the last log index %d", m.GetIndex(), last)
 		}
 	case pb.MsgReadIndex, pb.MsgReadIndexResp:
 		if len(m.GetEntries()) != 1 || len(m.GetEntries()[0].GetData()) != 8 {
-			return invalidMessage("a read without a name")
+			return invalidMessage("read request without a valid ID")
 		}
 	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
 	default:
-		return invalidMessage("%s from another replica", m.GetType())
+		return invalidMessage("unexpected %s from another node", m.GetType())
 	}
 	return nil
 }
@@ -91,17 +91,17 @@ func validateEntries(m *pb.Message) error {
 	index, term := m.GetIndex(), m.GetLogTerm()
 	for _, e := range m.GetEntries() {
 		if index++; e.GetIndex() != index || e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
-			return invalidMessage("entry %d of term %d, %d was to follow", e.GetIndex(), e.GetTerm(), index)
+			return invalidMessage("unexpected entry %d with term %d, want index %d", e.GetIndex(), e.GetTerm(), index)
 		}
 		term = e.GetTerm()
 		switch e.GetType() {
 		case pb.EntryNormal:
 		case pb.EntryConfChangeV2:
 			if err := proto.Unmarshal(e.GetData(), &pb.ConfChangeV2{}); err != nil {
-				return invalidMessage("change of the configuration: %v", err)
+				return invalidMessage("decode configuration change: %v", err)
 			}
 		default:
-			return invalidMessage("entry of type %s", e.GetType())
+			return invalidMessage("unexpected entry type %s", e.GetType())
 		}
 	}
 	return nil
@@ -110,7 +110,7 @@ func validateEntries(m *pb.Message) error {
 func validateSnapshot(m *pb.Message) error {
 	meta := m.GetSnapshot().GetMetadata()
 	if meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() {
-		return invalidMessage("snapshot at %d of term %d", meta.GetIndex(), meta.GetTerm())
+		return invalidMessage("snapshot at index %d with term %d", meta.GetIndex(), meta.GetTerm())
 	}
 	return confOf(meta.GetConfState()).check()
 }

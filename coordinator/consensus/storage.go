@@ -13,23 +13,21 @@ import (
 
 type progress = tracker.Progress
 
-// storage is what raft reads of the saved log: its entries, in memory. Snapshots
-// for followers are not the saved one but made when raft asks, because the saved
-// one may be older than the configuration that has the follower in it, which the
-// follower would refuse.
+// storage is raft's in-memory view of the saved log. It takes a fresh snapshot whenever raft needs one for a follower,
+// because the saved snapshot may predate the configuration that added the follower, which would then reject it.
 type storage struct {
 	*raft.MemoryStorage
 	fresh func() (*pb.Snapshot, error)
 }
 
-// Snapshot is raft.Storage's.
+// Snapshot implements raft.Storage.
 func (s *storage) Snapshot() (*pb.Snapshot, error) { return s.fresh() }
 
-// suffix finds the longest run of entries that ends at index last and is within both limits. It returns the index
-// before that run, and the bytes of its data.
+// suffix finds the longest run of entries that ends at index last and fits both limits. It returns the index before
+// that run, and the size of the run's data.
 func (s *storage) suffix(last, maxEntries, maxBytes uint64) (before, bytes uint64) {
 	first, _ := s.FirstIndex()
-	entries, _ := s.Entries(first, last+1, math.MaxUint64) // The only possible error means that there are none.
+	entries, _ := s.Entries(first, last+1, math.MaxUint64) // An error means only that there are no entries.
 	before = last
 	for i := len(entries) - 1; i >= 0 && last-before < maxEntries; i-- {
 		size := uint64(len(entries[i].GetData()))
@@ -41,8 +39,8 @@ func (s *storage) suffix(last, maxEntries, maxBytes uint64) (before, bytes uint6
 	return before, bytes
 }
 
-// newStorage returns the log in state. The entry before the first one that raft may
-// read must be known by its term: that is the snapshot's, or the first one kept.
+// newStorage loads the log from state. raft needs the term of the entry before the first readable one, which comes from
+// either the snapshot or the first retained entry.
 func newStorage(state *wal.State, conf *pb.ConfState) (*storage, error) {
 	s := &storage{MemoryStorage: raft.NewMemoryStorage()}
 	index, term, entries := state.Snapshot.Index, state.Snapshot.Term, state.Entries
@@ -51,12 +49,12 @@ func newStorage(state *wal.State, conf *pb.ConfState) (*storage, error) {
 	}
 	last := index + uint64(len(entries))
 	hard := state.HardState
-	hard.Commit = max(hard.Commit, state.Snapshot.Index) // commits need not be synced
+	hard.Commit = max(hard.Commit, state.Snapshot.Index) // The commit index is not always synced.
 	switch {
 	case len(entries) > 0 && entries[0].Index != index+1:
-		return nil, fmt.Errorf("%w: the log begins at %d, the snapshot ends at %d", wal.ErrCorrupt, entries[0].Index, index)
+		return nil, fmt.Errorf("%w: log starts at index %d, but the snapshot ends at %d", wal.ErrCorrupt, entries[0].Index, index)
 	case last < state.Snapshot.Index || hard.Commit > last:
-		return nil, fmt.Errorf("%w: the log ends at %d, before the snapshot at %d or the commit at %d", wal.ErrCorrupt,
+		return nil, fmt.Errorf("%w: log ends at index %d, before the snapshot at %d or the commit index %d", wal.ErrCorrupt,
 			last, state.Snapshot.Index, hard.Commit)
 	}
 	err := s.ApplySnapshot(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}})
@@ -86,7 +84,7 @@ func fromRaft(entries []*pb.Entry) []wal.Entry {
 	return all
 }
 
-// logger gives raft's warnings to the caller; the rest is of no interest here.
+// logger forwards raft's warnings and errors, and discards its other messages.
 type logger struct{ warn func(string, ...any) }
 
 func (l logger) Debug(...any)                {}

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// world is a group whose nodes, disks and network are the seed's to break.
+// world is a simulated Raft group whose nodes, disks and network fail according to a seed.
 type world struct {
 	t    testing.TB
 	rnd  *rand.Rand
@@ -21,14 +21,14 @@ type world struct {
 	f    faults
 
 	nodes map[uint64]*node
-	ids   []uint64 // in the order of their making
+	ids   []uint64 // in order of creation
 	net   []envelope
-	cut   map[[2]uint64]bool // links that lose everything, one way
+	cut   map[[2]uint64]bool // one-way links that drop all messages
 
-	// What must hold for all.
+	// The history against which invariants are checked.
 	chain    map[uint64]uint64 // digest of everything applied, by index
-	highest  uint64            // applied anywhere
-	at       map[string]uint64 // where a proposal was applied
+	highest  uint64            // the highest index applied by any node
+	at       map[string]uint64 // the index at which each proposal was applied
 	leaders  map[uint64]uint64 // by term
 	acked    map[string]bool
 	dropped  map[string]bool
@@ -36,7 +36,7 @@ type world struct {
 	stats    stats
 }
 
-// faults are probabilities, per message or per step.
+// faults holds the probability of each fault, per message or per step.
 type faults struct{ drop, double, crash, part, pause, change float64 }
 
 type stats struct {
@@ -53,19 +53,19 @@ type node struct {
 	id      uint64
 	fs      *vfs.Memory
 	log     *wal.Log
-	r       *Node // nil: down
+	r       *Node // nil while the node is down
 	m       *machine
 	paused  bool
 	pending map[uint64]pending // by ticket
 }
 
-// pending is a request under way: a proposal, a read that must see index, or a change.
+// pending is a request in progress: a proposal, a configuration change, or a read that must observe index.
 type pending struct {
 	data  string
 	index uint64
 }
 
-// machine is a digest of all that it was given.
+// machine is a state machine whose state is a digest of all applied entries.
 type machine struct {
 	w           *world
 	last, chain uint64
@@ -87,7 +87,7 @@ func (m *machine) Apply(index uint64, data []byte) {
 		w.fail("%s applied at %d and at %d", data, at, index)
 	}
 	if w.dropped[string(data)] {
-		w.fail("%s applied at %d, after it was told dropped", data, index)
+		w.fail("%s applied at %d after it was reported as dropped", data, index)
 	}
 	m.last, m.chain = index, digest(m.chain, index, data)
 	if c, ok := w.chain[index]; ok && c != m.chain {
@@ -103,11 +103,11 @@ func (m *machine) Snapshot() []byte {
 
 func (m *machine) Restore(data []byte) error {
 	if len(data) != 16 {
-		return errors.New("no snapshot")
+		return errors.New("invalid snapshot")
 	}
 	m.last, m.chain = binary.LittleEndian.Uint64(data), binary.LittleEndian.Uint64(data[8:])
 	if c := m.w.chain[m.last]; c != m.chain {
-		m.w.fail("restored at %d something that nobody had", m.last)
+		m.w.fail("restored a state at index %d that no node ever had", m.last)
 	}
 	m.w.stats.Restored++
 	return nil
@@ -162,14 +162,14 @@ func (n *node) start(bootstrap bool) {
 	n.log, n.pending, n.paused = log, map[uint64]pending{}, false
 }
 
-// crash loses the node's memory and what its disk had not synced.
+// crash discards the node's memory and its unsynced writes.
 func (n *node) crash() {
 	n.w.stats.Crashes++
 	n.fs = n.fs.AfterPowerLoss(n.w.rnd.Uint64())
 	n.r, n.log, n.m = nil, nil, nil
 }
 
-// work does what is ready, and may crash at each step of it.
+// work processes everything that is ready, and may crash between any two steps.
 func (n *node) work() {
 	w := n.w
 	for n.r != nil && n.r.HasReady() {
@@ -196,7 +196,7 @@ func (n *node) work() {
 	}
 }
 
-// save saves, and may crash in the middle of it: half a record is on the disk.
+// save writes an update, and may crash partway through, leaving a torn record on disk.
 func (n *node) save(u *wal.Update) bool {
 	w := n.w
 	crash, steps := w.chance(4*w.f.crash), w.rnd.IntN(4)
@@ -223,14 +223,14 @@ func (n *node) outcomes(all []Outcome) {
 	for _, o := range all {
 		p, ok := n.pending[o.Ticket]
 		if !ok {
-			w.fail("node %d: an outcome of nothing", n.id)
+			w.fail("node %d: outcome for an unknown ticket", n.id)
 		}
 		delete(n.pending, o.Ticket)
 		switch {
 		case p.data == "read":
 			w.stats.Reads++
 			if o.Err != nil || n.m.last < p.index {
-				w.fail("node %d: a read at %d, %d was there before it (%v)", n.id, n.m.last, p.index, o.Err)
+				w.fail("node %d: read at index %d, but %d was applied before it started (%v)", n.id, n.m.last, p.index, o.Err)
 			}
 		case p.data == "change":
 			if o.Err == nil {
@@ -240,13 +240,13 @@ func (n *node) outcomes(all []Outcome) {
 			w.stats.Acked++
 			w.acked[p.data] = true
 			if at := w.at[p.data]; at == 0 || at > n.m.last {
-				w.fail("node %d acknowledges %s, which is at %d", n.id, p.data, at)
+				w.fail("node %d acknowledged %s, which was applied at %d", n.id, p.data, at)
 			}
 		case errors.Is(o.Err, ErrDropped):
 			w.stats.Dropped++
 			w.dropped[p.data] = true
 			if w.at[p.data] != 0 {
-				w.fail("node %d: %s is told dropped and was applied at %d", n.id, p.data, w.at[p.data])
+				w.fail("node %d: %s was reported as dropped but was applied at %d", n.id, p.data, w.at[p.data])
 			}
 		default:
 			w.stats.Unknown++
@@ -260,7 +260,7 @@ func (n *node) observe() {
 		return
 	}
 	if l := w.leaders[s.Term]; l != 0 && l != n.id {
-		w.fail("%d and %d lead in term %d", l, n.id, s.Term)
+		w.fail("nodes %d and %d both lead in term %d", l, n.id, s.Term)
 	}
 	w.leaders[s.Term] = n.id
 	w.stats.Terms = len(w.leaders)
@@ -279,7 +279,7 @@ func (w *world) send(from uint64, msgs []Message) {
 	}
 }
 
-// deliver delivers a message, any of the first ones, or loses or doubles it.
+// deliver delivers, drops or duplicates one of the oldest messages.
 func (w *world) deliver() {
 	if len(w.net) == 0 {
 		return

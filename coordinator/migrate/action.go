@@ -1,50 +1,49 @@
 package migrate
 
-// Action is something that the caller must do for a Source or a Target. Actions are to be carried out in
-// their order.
+// Action is a step that the caller must perform for a Source or a Target. Actions must be performed in order.
 type Action interface{ action() }
 
-// Actions of both ends.
+// Actions for both sides.
 type (
-	// Send sends a frame to the other end. It may be lost.
+	// Send sends a frame to the other side. The frame may be lost.
 	Send struct{ Frame Frame }
 )
 
-// Actions of the source, on its shard unless they say otherwise.
+// Actions for the source. Except for the proposals, they apply to the shard's engine.
 type (
-	// BeginExport: engine.BeginExport.
+	// BeginExport starts exporting the shard.
 	BeginExport struct{ Move uint64 }
-	// ExportChunk: engine.ExportChunk, and then Source.Chunk. There is one at a time.
+	// ExportChunk exports the next chunk and passes it to Source.Chunk. At most one is outstanding.
 	ExportChunk struct {
 		Move uint64
 		Max  int
 	}
-	// Seal: engine.Seal.
+	// Seal seals the shard, so that it stops serving.
 	Seal struct{}
-	// Resume: engine.Unseal. The shard serves, and the export goes on.
+	// Resume unseals the shard while the export continues.
 	Resume struct{}
-	// Unseal: engine.EndExport(true), engine.Unseal. The shard serves as before.
+	// Unseal ends the export and unseals the shard, which then serves as it did before the move.
 	Unseal struct{}
-	// Drop: engine.Close, engine.EndExport(false). Another node has the shard.
+	// Drop closes the shard and ends the export, because this node is no longer the primary.
 	Drop struct{}
-	// ProposeCommit proposes to the catalog that the target owns the shard.
+	// ProposeCommit proposes to the catalog that the target become the shard's primary.
 	ProposeCommit struct{ Move uint64 }
-	// ProposeAbort proposes to the catalog that the move ends.
+	// ProposeAbort proposes to the catalog that the move be cancelled.
 	ProposeAbort struct {
 		Move   uint64
 		Reason string
 	}
 )
 
-// Actions of the target, on its shard.
+// Actions for the target. They apply to the shard's engine.
 type (
-	// BeginImport: engine.BeginImport.
+	// BeginImport starts importing the shard.
 	BeginImport struct{ Move uint64 }
-	// ImportChunk: engine.ImportChunk, and then Target.Imported. There is one at a time.
+	// ImportChunk imports a chunk and passes the result to Target.Imported. At most one is outstanding.
 	ImportChunk struct{ Chunk []byte }
-	// Open: engine.EndImport, engine.Open.
+	// Open ends the import and opens the shard at the given epoch.
 	Open struct{ Epoch uint64 }
-	// Discard: engine.AbortImport.
+	// Discard aborts the import and frees its data.
 	Discard struct{}
 )
 

@@ -1,25 +1,23 @@
-// Package migrate moves a shard from the node that owns it to another, while it serves. Source and Target
-// are the two ends. They are pure state machines: they take events (frames, chunks, ticks, assignments of
-// the catalog) and return Actions for the caller.
+// Package migrate moves a shard from its primary to another node while the shard keeps serving. Source and Target
+// implement the two sides as pure state machines: they consume events (frames, chunks, ticks and shard assignments) and
+// return Actions for the caller to perform.
 //
-//	source                                target
-//	Begin                                 Begin, Ready
-//	chunk, chunk, ... (keys, then what
-//	  changed meanwhile)          ──────▶ import, Ack
-//	little is left: seal
-//	the rest, the last chunk      ──────▶ import, Ack
-//	propose MoveCommit
-//	        ── the catalog's entry is the switch ──
-//	close, free                           open under the new epoch
+// A move has four steps:
 //
-// At most Window chunks are on their way. Any frame may be lost, doubled or late. An acknowledgement names
-// the next chunk that the target needs. The source sends unacknowledged chunks again, at once after the link
-// was broken. If an end crashes, the catalog ends the move.
+//  1. The source sends the shard's keys in chunks, followed by the changes made in the meantime. The target imports and
+//     acknowledges each chunk.
+//  2. When little remains, the source seals the shard and sends the rest.
+//  3. Once the last chunk is acknowledged, the source proposes to commit the move. That catalog entry is the cutover.
+//  4. The source closes and frees the shard, and the target opens it at the new epoch.
 //
-// Only the source proposes to commit, and only once the target has everything. Until the entry is in the
-// catalog, the source alone has the right to the shard. At that time the shard is sealed, so neither side
-// serves. If there is no decision SealLimit after the seal, or the target is suspected to be down, the source
-// proposes to abort. It unseals only when it sees that entry, since its commit may have come first. Both ends
-// read the decision from the shard's assignment in the directory, see Judge. So at any time at most one side
-// serves, and after any end of a move the owner has all acknowledged changes.
+// At most Window chunks are in flight. Any frame may be lost, duplicated or delayed. An acknowledgement names the next
+// chunk that the target needs. The source resends unacknowledged chunks after a timeout, or immediately after
+// reconnecting. If either side crashes, the catalog aborts the move.
+//
+// Only the source proposes to commit, and only after the target has all of the data. The source remains the primary
+// until the entry is applied, but the shard is sealed, so neither side serves. If there is no decision within
+// SealTimeout, or the target is suspected of being down, the source proposes to abort. It unseals only when it sees the
+// abort applied, because its commit may have been applied first. Both sides derive the decision from the shard's
+// assignment (see OutcomeOf). As a result, at most one side serves at any time, and however a move ends, the primary
+// has all acknowledged writes.
 package migrate

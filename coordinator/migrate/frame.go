@@ -7,49 +7,51 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Frame is a message between the two ends of a move.
+// Frame is a message between the source and the target of a move.
 type Frame struct {
 	Kind  FrameKind
 	Shard uint16
 	Move  uint64
-	// Seq is the number of a chunk, from 0 on, or of the one that the target needs next.
+	// Seq is the chunk's sequence number, starting at 0. In an acknowledgement, it is the next chunk that the target
+	// needs.
 	Seq uint64
-	// Body is a chunk, or the reason why the target refuses to go on.
+	// Body holds a chunk, or the reason for a refusal.
 	Body []byte
 }
 
-// FrameKind tells what a Frame says.
+// FrameKind is the type of a Frame.
 type FrameKind uint8
 
-// The kinds of frames.
+// Frame kinds.
 const (
-	// FrameChunk brings a chunk to the target.
+	// FrameChunk carries a chunk to the target.
 	FrameChunk FrameKind = iota + 1
-	// FrameAck: the target has all chunks before Seq. Its body is for the pace of the move.
+	// FrameAck confirms that the target has all chunks before Seq. Its body may carry a varint that is used to pace the
+	// move.
 	FrameAck
-	// FrameReady is an Ack of a target that has just begun, or whose link is back: the source must send
-	// the chunks from Seq on again.
+	// FrameReady is an acknowledgement from a target that has just started or reconnected. The source must resend all
+	// chunks from Seq onward.
 	FrameReady
-	// FrameRefuse: the target cannot go on.
+	// FrameRefuse means that the target cannot continue.
 	FrameRefuse
 )
 
-// A frame is a byte of kind, the shard, the move and the number in little endian,
-// and the body to its end.
+// A frame starts with a one-byte kind, followed by the shard, move ID and sequence number in little-endian order. The
+// rest is the body.
 const (
 	frameHeaderSize = 1 + 2 + 8 + 8
-	// MaxReason bounds the reason of a refusal, in bytes.
+	// MaxReason is the maximum length of a refusal's reason, in bytes.
 	MaxReason = 256
-	// MaxFrame bounds a frame, in bytes.
+	// MaxFrame is the maximum size of a frame, in bytes.
 	MaxFrame = frameHeaderSize + engine.MaxChunk
 )
 
 var errFrame = errors.New("migrate: malformed frame")
 
-// Append appends the frame's bytes to dst.
+// Append appends the encoded frame to dst.
 func (f *Frame) Append(dst []byte) []byte { return append(f.AppendHeader(dst), f.Body...) }
 
-// AppendHead appends the frame without its body.
+// AppendHeader appends the encoded frame to dst, without its body.
 func (f *Frame) AppendHeader(dst []byte) []byte {
 	dst = append(dst, byte(f.Kind))
 	dst = binary.LittleEndian.AppendUint16(dst, f.Shard)
@@ -57,7 +59,7 @@ func (f *Frame) AppendHeader(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, f.Seq)
 }
 
-// Parse reads a frame, which comes from the network. Its body is a part of b.
+// Parse decodes and validates a frame from the network. The frame's Body aliases b.
 func Parse(b []byte) (f Frame, err error) {
 	if len(b) < frameHeaderSize || len(b) > MaxFrame {
 		return f, errFrame

@@ -1,38 +1,38 @@
 package migrate
 
-// Limits of a move. Times are in milliseconds.
+// Limits for a move. Times are in milliseconds.
 const (
-	// ChunkBytes is the size of a chunk. It is less than an event loop reads at once, so that frames rarely
-	// arrive in parts.
+	// ChunkBytes is the target size of a chunk. It is less than an event loop reads at once, so frames rarely arrive in
+	// pieces.
 	ChunkBytes = 48 << 10
-	// Window is how many chunks, and WindowBytes how many bytes, may be unacknowledged. The source keeps them
-	// to send them again, and the target may have to queue them.
+	// Window and WindowBytes limit the number and total size of unacknowledged chunks. The source keeps them for
+	// retransmission, and the target may have to queue them.
 	Window      = 16
 	WindowBytes = 1 << 20
-	// SealBelow is below how many bytes the shard is sealed, once only changes are left. That is a few chunks,
-	// so that clients wait for milliseconds.
+	// SealBelow is the backlog of changes, in bytes, at or below which the shard is sealed once all keys have been
+	// sent. It is only a few chunks, so clients wait for just milliseconds.
 	SealBelow = 256 << 10
-	// CatchUpFor is after what time with only changes left, but more than that, the shard is sealed all the
-	// same.
+	// CatchUpTimeout is how long the source tries to get the backlog down to SealBelow before it seals the shard
+	// anyway.
 	CatchUpTimeout = 100
-	// HeldLimit is how long sagas may hold all keys that are left. Then the shard is sealed, which waits for the
-	// sagas.
+	// LockedKeysTimeout is how long the export may be idle because sagas have locked all remaining keys. The shard is
+	// then sealed, which waits for those sagas.
 	LockedKeysTimeout = 1000
-	// MaxBehind is how many bytes of changes may wait to be sent. With more the shard is sealed until half of
-	// them are sent. So it moves however fast clients write.
+	// ThrottleBacklog is the backlog of changes, in bytes, above which the shard is sealed until the backlog is down to
+	// half that size. This lets a move finish no matter how fast clients write.
 	ThrottleBacklog = 1 << 20
-	// MaxWaiting is how many bytes of changes may wait while the target is silent and clients go on. With more
-	// the move ends.
+	// MaxBacklog limits the backlog of changes, in bytes, while the target is unresponsive and clients keep writing.
+	// Beyond it the move is aborted.
 	MaxBacklog = 64 << 20
-	// PollEvery is after what time an export that had nothing to send is asked again.
+	// PollInterval is the delay before retrying an export that had nothing to send.
 	PollInterval = 2
-	// ResendAfter is after what time without an acknowledgement all chunks are sent again. It is much longer
-	// than a round trip, even over a busy link.
+	// ResendAfter is how long the source waits for an acknowledgement before it resends all unacknowledged chunks. It
+	// is much longer than a round trip, even on a busy link.
 	ResendAfter = 300
-	// ProposeEvery is how often a proposal is repeated until it has an effect.
+	// ProposeInterval is how often a proposal is repeated until it takes effect.
 	ProposeInterval = 200
-	// SealLimit is how long a shard may be sealed before the move is given up.
+	// SealTimeout is how long a shard may stay sealed before the move is aborted.
 	SealTimeout = 2000
-	// StallLimit is after what time without an acknowledgement the move is given up.
+	// StallTimeout is how long the source waits for an acknowledgement before it aborts the move.
 	StallTimeout = 20_000
 )

@@ -10,8 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// moving is where the shard of these tests is, committed and aborted where it is
-// afterwards.
+// The test shard's assignment during the move, and after a commit or an abort.
 var (
 	moving    = topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7, LostAt: 3}
 	committed = topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7, LostAt: 3}
@@ -24,26 +23,26 @@ func TestOutcomeOf(t *testing.T) {
 		now  topology.Assignment
 		want Outcome
 	}{
-		{"the same", moving, Undecided},
+		{"unchanged", moving, Undecided},
 		{"committed", committed, Committed},
-		{"committed, and moving on", topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
+		{"committed, and moving again", topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
 		{"aborted", aborted, Aborted},
-		{"aborted, and another move begun", topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
-		{"the source's process is gone", topology.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
-		{"the source is forgotten, the target gets it empty", topology.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
-		{"the same, and no keys were lost this time", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
-		{"the target takes over from the source, of which it has a copy", topology.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
-		{"the target had a copy", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
-		{"the source is forgotten, somebody gets it", topology.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
-		{"long ago", topology.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
+		{"aborted, and another move started", topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
+		{"source restarted", topology.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
+		{"source removed, target gets the shard empty", topology.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
+		{"source removed without loss of keys", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
+		{"failover to the target", topology.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
+		{"switchover to the target", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
+		{"source removed, a third member gets the shard", topology.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
+		{"several epochs later", topology.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
 	} {
 		if got := OutcomeOf(moving, c.now); got != c.want {
-			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }
 
-// say describes actions.
+// describe formats actions for comparison.
 func describe(actions []Action) string {
 	var parts []string
 	for _, a := range actions {
@@ -63,7 +62,7 @@ func describe(actions []Action) string {
 func expect(t *testing.T, what string, actions []Action, want string) {
 	t.Helper()
 	if got := describe(actions); got != want {
-		t.Errorf("%s: %q, want %q", what, got, want)
+		t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }
 
@@ -73,27 +72,27 @@ func frame(kind FrameKind, seq uint64) *Frame {
 
 func left(n int) engine.Progress { return engine.Progress{Remaining: n} }
 
-const plenty = 100_000 // left of an export
+const plenty = 100_000 // a large amount left to export
 
 func TestSourceCompletesMove(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	expect(t, "begin", s.Begin(0), "BeginExport, ExportChunk")
 	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, left(plenty), 1), "chunk 0, ExportChunk")
-	expect(t, "nothing just now", s.Chunk(nil, false, nil, left(plenty), 2), "")
+	expect(t, "no chunk available", s.Chunk(nil, false, nil, left(plenty), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
-	expect(t, "ask again", s.Tick(2+PollInterval, 0), "ExportChunk")
+	expect(t, "poll again", s.Tick(2+PollInterval, 0), "ExportChunk")
 	expect(t, "little left", s.Chunk([]byte("1"), false, nil, left(0), 10), "chunk 1, Seal, ExportChunk")
 	expect(t, "acknowledged", s.Frame(frame(FrameAck, 1), 11), "")
-	expect(t, "the last", s.Chunk([]byte("2"), true, nil, left(0), 12), "chunk 2")
-	expect(t, "a late one", s.Frame(frame(FrameAck, 1), 13), "")
-	expect(t, "one that was never sent", s.Frame(frame(FrameAck, 9), 13), "")
-	expect(t, "of another move", s.Frame(&Frame{Kind: FrameAck, Move: 8, Seq: 3}, 13), "")
+	expect(t, "last chunk", s.Chunk([]byte("2"), true, nil, left(0), 12), "chunk 2")
+	expect(t, "late ack", s.Frame(frame(FrameAck, 1), 13), "")
+	expect(t, "ack of an unsent chunk", s.Frame(frame(FrameAck, 9), 13), "")
+	expect(t, "ack for another move", s.Frame(&Frame{Kind: FrameAck, Move: 8, Seq: 3}, 13), "")
 	expect(t, "all", s.Frame(frame(FrameAck, 3), 14), "ProposeCommit")
-	expect(t, "not decided", s.Assigned(moving, 15), "")
+	expect(t, "undecided", s.Assigned(moving, 15), "")
 	expect(t, "again", s.Tick(14+ProposeInterval, 0), "ProposeCommit")
 	expect(t, "committed", s.Assigned(committed, 300), "Drop")
 	if !s.Done() {
-		t.Error("it is not over")
+		t.Error("the move is not done")
 	}
 	expect(t, "afterwards", s.Assigned(aborted, 301), "")
 }
@@ -104,10 +103,10 @@ func TestSourceResends(t *testing.T) {
 	s.Chunk([]byte("0"), false, nil, left(plenty), 0)
 	s.Chunk([]byte("1"), false, nil, left(plenty), 100)
 	expect(t, "too early", s.Tick(ResendAfter-1, 0), "")
-	expect(t, "in time", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
+	expect(t, "resend timeout", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
 	expect(t, "once", s.Tick(ResendAfter+1, 0), "")
-	expect(t, "the target begins", s.Frame(frame(FrameReady, 1), 400), "chunk 1")
-	expect(t, "the link is back", s.Reconnected(401), "chunk 1")
+	expect(t, "target is ready", s.Frame(frame(FrameReady, 1), 400), "chunk 1")
+	expect(t, "reconnected", s.Reconnected(401), "chunk 1")
 }
 
 func TestSourceWindow(t *testing.T) {
@@ -119,7 +118,7 @@ func TestSourceWindow(t *testing.T) {
 		n++
 	}
 	if n != Window {
-		t.Errorf("%d chunks on their way, want %d", n, Window)
+		t.Errorf("%d chunks in flight, want %d", n, Window)
 	}
 	expect(t, "room", s.Frame(frame(FrameAck, 1), 2), "ExportChunk")
 	s = NewSource(0, moving, 0)
@@ -137,23 +136,23 @@ func TestSourceAborts(t *testing.T) {
 	s := begin()
 	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), left(plenty), 2), "abort: why")
 	expect(t, "again", s.Tick(2+ProposeInterval, 0), "abort: why")
-	expect(t, "no frame changes that", s.Frame(frame(FrameAck, 1), 3), "")
+	expect(t, "ack after abort", s.Frame(frame(FrameAck, 1), 3), "")
 	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
 
 	s = begin()
-	expect(t, "no answer", s.Tick(StallTimeout+1, 0), "abort: the target does not answer")
+	expect(t, "no ack", s.Tick(StallTimeout+1, 0), "abort: the target is not responding")
 
 	s = begin()
-	expect(t, "refused", s.Frame(frame(FrameRefuse, 0), 2), `abort: the target refuses: "x"`)
+	expect(t, "refused", s.Frame(frame(FrameRefuse, 0), 2), `abort: the target refused: "x"`)
 
 	s = begin()
 	s.Chunk(nil, false, nil, left(0), 10)
 	s.Chunk([]byte("1"), true, nil, left(0), 20)
 	s.Frame(frame(FrameAck, 2), 30)
 	s.Tick(SealTimeout, 0)
-	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: sealed for too long")
-	expect(t, "it stays sealed", s.Tick(10+SealTimeout+ProposeInterval, 0), "abort: sealed for too long")
-	expect(t, "the commit was first", s.Assigned(committed, 9999), "Drop")
+	expect(t, "sealed for too long", s.Tick(10+SealTimeout, 0), "abort: the shard was sealed for too long")
+	expect(t, "stays sealed", s.Tick(10+SealTimeout+ProposeInterval, 0), "abort: the shard was sealed for too long")
+	expect(t, "commit wins the race", s.Assigned(committed, 9999), "Drop")
 
 	for _, done := range []bool{false, true} {
 		s = begin()
@@ -161,9 +160,9 @@ func TestSourceAborts(t *testing.T) {
 		s.Chunk(nil, false, nil, left(0), 10)
 		if done {
 			s.Chunk([]byte("1"), true, nil, left(0), 20)
-			expect(t, "the target has all", s.Frame(frame(FrameAck, 2), 30), "ProposeCommit")
+			expect(t, "all chunks acknowledged", s.Frame(frame(FrameAck, 2), 30), "ProposeCommit")
 		}
-		expect(t, "suspected while it is sealed", s.Suspected(31), "abort: the target is taken to be down")
+		expect(t, "suspected while sealed", s.Suspected(31), "abort: the target is suspected of being down")
 		expect(t, "once", s.Suspected(32), "")
 		expect(t, "suspected and aborted", s.Assigned(aborted, 33), "Unseal")
 		expect(t, "over", s.Suspected(34), "")
@@ -173,8 +172,8 @@ func TestSourceAborts(t *testing.T) {
 	expect(t, "gone", s.Assigned(topology.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
 }
 
-// More changes than are sent hold the shard's clients back for moments; so they do at last
-// if it changes so fast that never little is left.
+// TestSourceThrottles verifies that the source briefly seals the shard when changes outpace the transfer, and
+// eventually seals it even if the backlog never becomes small.
 func TestSourceThrottles(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
@@ -182,57 +181,58 @@ func TestSourceThrottles(t *testing.T) {
 		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: behind}, now)
 	}
 	expect(t, "much", chunk(plenty, ThrottleBacklog, 1), "chunk 0, ExportChunk")
-	expect(t, "too much", chunk(plenty, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
-	expect(t, "still much", chunk(plenty, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
+	expect(t, "backlog over the limit", chunk(plenty, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
+	expect(t, "backlog above half", chunk(plenty, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
 	expect(t, "less", chunk(plenty, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
-	expect(t, "too much again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
-	expect(t, "it was not sealed all the time", s.Tick(3+SealTimeout, ThrottleBacklog), "")
+	expect(t, "backlog over the limit again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
+	expect(t, "seal timer restarts", s.Tick(3+SealTimeout, ThrottleBacklog), "")
 	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
-	expect(t, "changes only", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
-	expect(t, "for long", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
+	expect(t, "only changes remain", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
+	expect(t, "catch-up timeout", chunk(0, SealBelow+1, 5001+CatchUpTimeout), "chunk 6, Seal, ExportChunk")
 }
 
-// Nobody is held back for a target that is silent; the changes that wait for it are bounded.
+// TestSourceUnresponsiveTarget verifies that clients are not blocked for an unresponsive target, and that the backlog
+// is bounded.
 func TestSourceUnresponsiveTarget(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	s.Chunk([]byte("x"), false, nil, left(plenty), 1)
-	expect(t, "too much", s.Tick(2, ThrottleBacklog+1), "Seal")
+	expect(t, "backlog over the limit", s.Tick(2, ThrottleBacklog+1), "Seal")
 	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
 	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
-	expect(t, "too much for anybody", s.Tick(3+ResendAfter, MaxBacklog+1), "abort: the target takes too little of what changes")
+	expect(t, "backlog over the maximum", s.Tick(3+ResendAfter, MaxBacklog+1), "abort: the target cannot keep up with writes")
 }
 
-// What sagas hold for long is waited for with the shard sealed.
+// TestSourceLockedKeys verifies that the shard is sealed when sagas hold the remaining keys for too long.
 func TestSourceLockedKeys(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	s.Chunk([]byte("x"), false, nil, left(1), 1)
 	s.Frame(frame(FrameAck, 1), 2)
 	expect(t, "nothing to send", s.Chunk(nil, false, nil, left(1), 3), "")
-	expect(t, "something again", s.Chunk([]byte("x"), false, nil, left(1), 900), "chunk 1, ExportChunk")
+	expect(t, "progress resumes", s.Chunk([]byte("x"), false, nil, left(1), 900), "chunk 1, ExportChunk")
 	s.Frame(frame(FrameAck, 2), 901)
 	expect(t, "nothing to send", s.Chunk(nil, false, nil, left(1), 1000), "")
-	expect(t, "not for long", s.Tick(999+LockedKeysTimeout, 0), "ExportChunk")
-	expect(t, "for long", s.Tick(1000+LockedKeysTimeout, 0), "Seal")
+	expect(t, "before the timeout", s.Tick(999+LockedKeysTimeout, 0), "ExportChunk")
+	expect(t, "at the timeout", s.Tick(1000+LockedKeysTimeout, 0), "Seal")
 }
 
 func TestTarget(t *testing.T) {
 	g := NewTarget(0, moving)
 	expect(t, "begin", g.Begin(), "BeginImport, ready 0")
-	expect(t, "one is missing", g.Frame(frame(FrameChunk, 1)), "")
-	expect(t, "of another move", g.Frame(&Frame{Kind: FrameChunk, Move: 8}), "")
-	expect(t, "the first", g.Frame(frame(FrameChunk, 0)), "ImportChunk")
-	expect(t, "the second waits", g.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "out of order", g.Frame(frame(FrameChunk, 1)), "")
+	expect(t, "another move", g.Frame(&Frame{Kind: FrameChunk, Move: 8}), "")
+	expect(t, "first chunk", g.Frame(frame(FrameChunk, 0)), "ImportChunk")
+	expect(t, "second chunk is queued", g.Frame(frame(FrameChunk, 1)), "")
 	expect(t, "again", g.Frame(frame(FrameChunk, 1)), "")
 	expect(t, "done", g.Imported(false, nil), "ack 1, ImportChunk")
 	expect(t, "done", g.Imported(false, nil), "ack 2")
 	expect(t, "the acknowledgement was lost", g.Frame(frame(FrameChunk, 0)), "ack 2")
-	expect(t, "the link is back", g.Reconnected(), "ready 2")
-	expect(t, "the last", g.Frame(frame(FrameChunk, 2)), "ImportChunk")
+	expect(t, "reconnected", g.Reconnected(), "ready 2")
+	expect(t, "last chunk", g.Frame(frame(FrameChunk, 2)), "ImportChunk")
 	expect(t, "done", g.Imported(true, nil), "ack 3")
-	expect(t, "not decided", g.Assigned(moving), "")
+	expect(t, "undecided", g.Assigned(moving), "")
 	expect(t, "committed", g.Assigned(committed), "Open")
 	if !g.Done() || g.Err() != nil {
 		t.Error("over:", g.Done(), g.Err())
@@ -250,9 +250,9 @@ func TestTargetDiscards(t *testing.T) {
 	}
 	g := NewTarget(0, moving)
 	g.Begin()
-	expect(t, "without data", g.Assigned(committed), "Discard")
+	expect(t, "committed without data", g.Assigned(committed), "Discard")
 	if g.Err() != ErrIncomplete {
-		t.Error("no error:", g.Err())
+		t.Error("want ErrIncomplete, got", g.Err())
 	}
 }
 
@@ -262,11 +262,11 @@ func TestTargetRefuses(t *testing.T) {
 	g.Frame(frame(FrameChunk, 0))
 	g.Frame(frame(FrameChunk, 1))
 	actions := g.Imported(false, errors.New(strings.Repeat("long ", 1000)))
-	expect(t, "a bad chunk", actions, "refuse 0")
+	expect(t, "invalid chunk", actions, "refuse 0")
 	if f := actions[0].(Send).Frame; len(f.Body) > MaxReason {
-		t.Errorf("%d bytes of reason", len(f.Body))
+		t.Errorf("the reason has %d bytes", len(f.Body))
 	}
-	expect(t, "it stays so", g.Frame(frame(FrameChunk, 0)), "refuse 0")
+	expect(t, "refusal is permanent", g.Frame(frame(FrameChunk, 0)), "refuse 0")
 	expect(t, "aborted", g.Assigned(aborted), "Discard")
 }
 
@@ -277,7 +277,7 @@ func TestTargetWindow(t *testing.T) {
 		g.Frame(frame(FrameChunk, i))
 	}
 	if len(g.queue) != Window {
-		t.Errorf("%d chunks are kept, want %d", len(g.queue), Window)
+		t.Errorf("%d chunks are queued, want %d", len(g.queue), Window)
 	}
 }
 
@@ -292,7 +292,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if again := frame.Append(nil); string(again) != string(b) {
-			t.Fatalf("%q comes back as %q", b, again)
+			t.Fatalf("%q is re-encoded as %q", b, again)
 		}
 	})
 }

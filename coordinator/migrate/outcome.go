@@ -2,21 +2,21 @@ package migrate
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Verdict is the outcome of a move.
+// Outcome is the result of a move.
 type Outcome uint8
 
-// The verdicts.
+// Move outcomes.
 const (
-	// Undecided: it is under way.
+	// Undecided means that the move is still in progress.
 	Undecided Outcome = iota
-	// Committed: the shard is the target's.
+	// Committed means that the target is now the primary.
 	Committed
-	// Aborted: the shard is the source's under the epoch that it had.
+	// Aborted means that the source remains the primary, at the same epoch.
 	Aborted
-	// Exchanged: it is the target's, by the copy that this had already.
+	// SwitchedOver means that the target became the primary by switchover, using the replica that it already had.
 	SwitchedOver
-	// Void: the shard has changed in another way since. Neither the source's data nor the target's copy is
-	// valid.
+	// Superseded means that the shard has changed in some other way. Neither the source's data nor the target's import
+	// is valid.
 	Superseded
 )
 
@@ -24,9 +24,9 @@ var outcomeNames = [...]string{"undecided", "committed", "aborted", "exchanged",
 
 func (v Outcome) String() string { return outcomeNames[v] }
 
-// Judge tells what has become of a move, from the shard's assignment when it began and the one now. The epoch grows by
-// one with each change of the owner and each loss of the data, and the assignment names the move that has brought the
-// data. The caller may skip assignments but must not go back to older ones.
+// OutcomeOf determines a move's outcome from the shard's assignment at the start of the move and its current one. This
+// works because the epoch increases by one with each change of primary or loss of data, and the assignment names the
+// move that delivered the data. The caller may skip assignments, but must never go back to an older one.
 func OutcomeOf(initial, current topology.Assignment) Outcome {
 	switch {
 	case current.Epoch == initial.Epoch && current.MoveID == initial.MoveID:

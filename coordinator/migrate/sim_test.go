@@ -16,39 +16,38 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// world is two nodes, a catalog, clients of one shard, and whatever goes wrong
-// between them, from a seed.
+// world is a seeded simulation of two nodes, a catalog and the clients of one shard, with injected faults.
 type world struct {
 	t     *testing.T
 	rand  *rng.Rand
 	now   int64
 	table *command.Table
 	run   []engine.Handler
-	nodes [3]*node // by number, from 1 on
+	nodes [3]*node // indexed by member number, starting at 1
 
 	assigned  topology.Assignment
-	versions  []topology.Assignment // each assignment there was
+	versions  []topology.Assignment // the history of assignments
 	proposals []func()
 	inFlight  []packet
-	calm      bool // nothing goes wrong any more
+	calm      bool // no more faults are injected
 	cut       bool // the link is down
 
-	model   map[string]string // what was acknowledged
+	model   map[string]string // the acknowledged state of the keys
 	commits int
 	aborts  int
 	crashes int
 	clients int
 }
 
-// node is one process.
+// node is one simulated node.
 type node struct {
 	number      topology.MemberNumber
 	e           *engine.Engine
 	source      *Source
 	target      *Target
-	seen        int      // version of the assignment that it knows
-	todo        []Action // on its shard, in order
-	incarnation int      // its process
+	seen        int      // index of the latest assignment that it knows
+	todo        []Action // pending actions on its shard, in order
+	incarnation int
 }
 
 type packet struct {
@@ -72,7 +71,7 @@ type nopEffects struct{}
 func (nopEffects) Notify(int, engine.Class, string, []byte) {}
 func (nopEffects) Respond(*engine.SagaResponse)             {}
 
-// boot starts a node's process, whose shard is closed and empty.
+// boot starts a new incarnation of a node, with its shard closed and empty.
 func (w *world) boot(n *node) {
 	n.e = engine.New(engine.Options{
 		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: nopEffects{}, Config: engine.DefaultConfig(),
@@ -83,7 +82,7 @@ func (w *world) boot(n *node) {
 	n.incarnation++
 }
 
-// The catalog.
+// changed records a new assignment in the simulated catalog.
 
 func (w *world) changed(p topology.Assignment) {
 	w.assigned = p
@@ -127,8 +126,7 @@ func (w *world) abort(move uint64) {
 	w.changed(p)
 }
 
-// crash ends a node's process; another one joins. What it owned is lost, and so is
-// its move.
+// crash restarts a node. Its shard's data is lost, and any move is cancelled.
 func (w *world) crash(n *node) {
 	w.crashes++
 	w.boot(n)
@@ -140,10 +138,10 @@ func (w *world) crash(n *node) {
 		w.model = map[string]string{}
 	}
 	w.changed(p)
-	n.seen = len(w.versions) - 2 // it begins with its own joining
+	n.seen = len(w.versions) - 2 // The first assignment that it sees is the one from its rejoin.
 }
 
-// learn makes a node look at the directory.
+// learn delivers an assignment to a node.
 func (w *world) learn(n *node, version int) {
 	if version <= n.seen {
 		return
@@ -179,20 +177,20 @@ func (w *world) learn(n *node, version int) {
 	}
 }
 
-// reopen opens a shard that is empty because a process was lost.
+// reopen opens a shard that is empty after a crash.
 func (w *world) reopen(n *node, p topology.Assignment) {
 	if n.e.Closed() {
 		n.e.Open(p.Epoch)
 	}
 }
 
-// carry takes actions on: those on the shard later, in order.
+// dispatch performs sends and proposals, and queues the shard's actions in order.
 func (w *world) dispatch(n *node, actions []Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
 			if len(a.Frame.Body) > engine.MaxChunk {
-				w.t.Fatal("a frame that is too large")
+				w.t.Fatal("oversized frame")
 			}
 			w.send(3-n.number, a.Frame.Append(nil))
 		case ProposeCommit:
@@ -215,7 +213,7 @@ func (w *world) send(to topology.MemberNumber, bytes []byte) {
 	}
 }
 
-// deliver brings one frame, mostly the oldest.
+// deliver delivers one frame, usually the oldest.
 func (w *world) deliver() {
 	if len(w.inFlight) == 0 {
 		return
@@ -239,7 +237,7 @@ func (w *world) deliver() {
 	}
 }
 
-// work carries out the next action on a node's shard.
+// work performs the next action on a node's shard.
 func (w *world) work(n *node) {
 	if len(n.todo) == 0 {
 		return
@@ -250,7 +248,7 @@ func (w *world) work(n *node) {
 	case BeginExport:
 		n.e.BeginExport(a.Move)
 	case ExportChunk:
-		chunk, done := n.e.ExportChunk(a.Move, 200) // small, so that there are many
+		chunk, done := n.e.ExportChunk(a.Move, 200) // small chunks, so that there are many
 		if n.source != nil && n.source.Move() == a.Move {
 			p := n.e.ExportProgress()
 			if w.rand.Intn(10) == 0 {
@@ -285,15 +283,14 @@ func (w *world) work(n *node) {
 	}
 }
 
-// settle carries out all actions on a node's shard, before a new move begins there.
+// settle performs all pending actions on a node's shard, before a new move starts there.
 func (w *world) settle(n *node) {
 	for len(n.todo) > 0 {
 		w.work(n)
 	}
 }
 
-// client sends a command to a node. What is answered, now or once it had its turn,
-// changes the model, or must agree with it.
+// client sends a command to a node. Its reply, whether immediate or delayed, either updates the model or must match it.
 func (w *world) client(n *node) {
 	w.clients++
 	key := fmt.Sprint("key ", w.rand.Intn(40))
@@ -326,7 +323,7 @@ func (w *world) client(n *node) {
 
 func (w *world) checkReply(n *node, argv []string, got string) {
 	if w.assigned.Primary != n.number && n.seen == len(w.versions)-1 {
-		w.t.Fatalf("node %d answers, and knows that it is not the owner", n.number)
+		w.t.Fatalf("node %d replied although it knows that it is not the primary", n.number)
 	}
 	was, exists := w.model[argv[1]]
 	switch argv[0] {
@@ -335,7 +332,7 @@ func (w *world) checkReply(n *node, argv []string, got string) {
 	case "~del":
 		delete(w.model, argv[1])
 		if want := map[bool]string{true: ":1\r\n", false: ":0\r\n"}[exists]; got != want {
-			w.t.Fatalf("node %d: %q has %q, want %q", n.number, argv, got, want)
+			w.t.Fatalf("node %d: %q returned %q, want %q", n.number, argv, got, want)
 		}
 	default:
 		want := "$-1\r\n"
@@ -343,12 +340,12 @@ func (w *world) checkReply(n *node, argv []string, got string) {
 			want = fmt.Sprintf("$%d\r\n%s\r\n", len(was), was)
 		}
 		if got != want {
-			w.t.Fatalf("node %d: %q has %q, want %q", n.number, argv, got, want)
+			w.t.Fatalf("node %d: %q returned %q, want %q", n.number, argv, got, want)
 		}
 	}
 }
 
-// serves tells whether the node would change the shard for a client.
+// serves reports whether the node would accept a write to the shard.
 func (n *node) serves() bool { return !n.e.Closed() && !n.e.AnyLocked() }
 
 func (w *world) step() {
@@ -386,7 +383,7 @@ func (w *world) step() {
 	case k < 98:
 		w.now += int64(w.rand.Intn(1500)) // a pause
 		if n.source != nil && w.rand.Intn(3) == 0 {
-			w.dispatch(n, n.source.Suspected(w.now)) // rightly or not
+			w.dispatch(n, n.source.Suspected(w.now)) // The suspicion may be false.
 		}
 	default:
 		if w.rand.Intn(12) == 0 {
@@ -394,7 +391,7 @@ func (w *world) step() {
 		}
 	}
 	if w.nodes[1].serves() && w.nodes[2].serves() {
-		w.t.Fatal("both nodes serve")
+		w.t.Fatal("both nodes are serving")
 	}
 }
 
@@ -409,7 +406,7 @@ func (w *world) reconnect() {
 	}
 }
 
-// end lets everything come to rest, and checks that all is well.
+// finish stops the faults, runs until the move has ended and checks the result.
 func (w *world) finish() {
 	w.calm = true
 	if w.cut {
@@ -425,16 +422,16 @@ func (w *world) finish() {
 			return
 		}
 	}
-	w.t.Fatalf("the move does not end: %+v, %+v", w.assigned, w.nodes[w.assigned.Primary].source.Status())
+	w.t.Fatalf("the move did not end: %+v, %+v", w.assigned, w.nodes[w.assigned.Primary].source.Status())
 }
 
 func (w *world) check() {
 	primary, other := w.nodes[w.assigned.Primary], w.nodes[3-w.assigned.Primary]
 	if !primary.serves() || !other.e.Closed() {
-		w.t.Fatalf("the owner serves: %v, the other is closed: %v", primary.serves(), other.e.Closed())
+		w.t.Fatalf("primary serving = %v, other node closed = %v", primary.serves(), other.e.Closed())
 	}
 	if primary.e.Epoch() != w.assigned.Epoch {
-		w.t.Fatalf("it serves under the epoch %d, not %d", primary.e.Epoch(), w.assigned.Epoch)
+		w.t.Fatalf("the primary serves at epoch %d, want %d", primary.e.Epoch(), w.assigned.Epoch)
 	}
 	for range 200 {
 		w.client(primary)
@@ -444,9 +441,9 @@ func (w *world) check() {
 	}
 }
 
-// TestSimulation runs moves there and back while frames are lost, doubled and late,
-// the link breaks, processes pause and crash, proposals are lost and the directory
-// lags. At each step at most one node serves, and what was acknowledged is there.
+// TestSimulation moves a shard back and forth while frames are lost, duplicated and delayed, the link breaks, nodes
+// pause and crash, proposals are lost and topologies lag. At most one node may serve at any step, and acknowledged
+// writes must survive every move.
 func TestSimulation(t *testing.T) {
 	commands := shard.Commands()
 	table, err := command.NewTable(enginetest.Specs(commands))
@@ -478,6 +475,6 @@ func TestSimulation(t *testing.T) {
 	}
 	t.Logf("%d commits, %d aborts, %d crashes", commits, aborts, crashes)
 	if commits < 100 || aborts < 20 || crashes < 100 {
-		t.Errorf("too little happens: %d commits, %d aborts, %d crashes", commits, aborts, crashes)
+		t.Errorf("insufficient coverage: %d commits, %d aborts, %d crashes", commits, aborts, crashes)
 	}
 }

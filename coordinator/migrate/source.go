@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Source is the end of a move at the node that owns the shard.
+// Source is the side of a move that runs on the shard's current primary.
 type Source struct {
 	shard   int
 	initial topology.Assignment
@@ -20,43 +20,42 @@ type Source struct {
 
 	sealedAt    int64
 	proposeAt   int64
-	abortReason string // why the move was given up
+	abortReason string
 }
 
-// exporting is how far the source has exported the shard.
+// exportState tracks the progress of the shard's export.
 type exportState struct {
-	requested     bool  // an ExportChunk is under way
-	nextRequestAt int64 // earliest time for the next one
-	scanIdleSince int64 // since when the walk has stopped: it has ended, or sagas hold the rest
-	exportDone    bool  // the last chunk was exported
+	requested     bool  // an ExportChunk is outstanding
+	nextRequestAt int64 // earliest time for the next ExportChunk
+	scanIdleSince int64 // when the scan finished, or became blocked by saga locks
+	exportDone    bool  // the last chunk has been exported
 	progress      engine.Progress
 }
 
-// window has the chunks that were sent and not acknowledged.
+// sendWindow holds the chunks that have been sent but not acknowledged.
 type sendWindow struct {
-	next    uint64   // number of the next chunk
-	base    uint64   // of the oldest one in unacked
-	unacked [][]byte // from base on
-	bytes   int      // of unacked
-	sentAt  int64    // when all of unacked was sent again, or all was acknowledged
-	ackedAt int64    // time of the last acknowledgement of new chunks
+	next    uint64 // sequence number of the next chunk
+	base    uint64 // sequence number of unacked[0]
+	unacked [][]byte
+	bytes   int   // total size of unacked
+	sentAt  int64 // when the retransmission timer was last reset
+	ackedAt int64 // time of the last acknowledgement of new chunks
 }
 
-// phase is how far a Source has come.
+// phase is the state of a Source.
 type phase uint8
 
 const (
-	copying  phase = iota // the shard serves
-	sealed                // the rest is on its way
-	deciding              // the target has all
-	aborting              // it is to end, once the catalog says so
+	copying  phase = iota // the shard is still serving
+	sealed                // the shard is sealed while the remaining data is sent
+	deciding              // the target has all data, and the commit has been proposed
+	aborting              // the abort has been proposed
 	finished
 )
 
 var phaseNames = [...]string{"copying", "sealed", "deciding", "aborting", "over"}
 
-// NewSource returns the source of the move that the shard's assignment names. Times are
-// of a monotonic clock, in milliseconds.
+// NewSource returns the Source for the move that assignment names. All times are in milliseconds on a monotonic clock.
 func NewSource(shard int, assignment topology.Assignment, now int64) *Source {
 	return &Source{
 		shard: shard, initial: assignment,
@@ -71,29 +70,29 @@ func (s *Source) Begin(now int64) []Action {
 	return s.takeActions()
 }
 
-// Over tells whether the move has ended, and there will be no more actions.
+// Done reports whether the move has ended, after which there are no more actions.
 func (s *Source) Done() bool { return s.phase == finished }
 
-// Move returns the move's identity.
+// Move returns the move's ID.
 func (s *Source) Move() uint64 { return s.initial.MoveID }
 
-// Status describes how far a move has come.
+// Status describes the progress of a move.
 type Status struct {
 	Shard       int
 	Move        uint64
 	To          topology.MemberNumber
 	Phase       string
-	AbortReason string // why the move was given up
+	AbortReason string
 	engine.Progress
-	Unacked int // chunks on their way
+	Unacked int // chunks in flight
 }
 
-// Status returns how far the move has come.
+// Status returns the move's progress.
 func (s *Source) Status() Status {
 	return Status{s.shard, s.initial.MoveID, s.initial.MoveTarget, phaseNames[s.phase], s.abortReason, s.progress, len(s.unacked)}
 }
 
-// Chunk takes the results of engine.ExportChunk, and the progress after it.
+// Chunk receives the result of an ExportChunk action, and the export's progress after it.
 func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, now int64) []Action {
 	s.requested, s.progress = false, p
 	if s.phase != copying && s.phase != sealed {
@@ -117,8 +116,8 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 	return s.takeActions()
 }
 
-// weigh seals the shard when little is left, or when changes come faster than they are sent. In the latter case
-// the shard serves again once half of them are sent, or if the target is silent.
+// updateSeal seals the shard when little remains to be sent, or when changes arrive faster than they can be sent. In
+// the latter case it unseals the shard once the backlog has halved or the target stops responding.
 func (s *Source) updateSeal(now int64) {
 	left, behind, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
 	nearlyDone := left == 0 && (behind <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
@@ -131,7 +130,7 @@ func (s *Source) updateSeal(now int64) {
 		s.phase = copying
 		s.emit(Resume{})
 	case behind > MaxBacklog:
-		s.abort("the target takes too little of what changes", now)
+		s.abort("the target cannot keep up with writes", now)
 	}
 }
 
@@ -149,7 +148,7 @@ func (s *Source) send(seq uint64, chunk []byte) {
 	s.emit(Send{Frame{Kind: FrameChunk, Shard: uint16(s.shard), Move: s.initial.MoveID, Seq: seq, Body: chunk}})
 }
 
-// ask asks for the next chunk if the window has room.
+// requestChunk requests the next chunk if the window has room.
 func (s *Source) requestChunk(now int64) {
 	if (s.phase == copying || s.phase == sealed) && !s.requested && !s.exportDone && now >= s.nextRequestAt &&
 		len(s.unacked) < Window && s.bytes < WindowBytes {
@@ -158,14 +157,14 @@ func (s *Source) requestChunk(now int64) {
 	}
 }
 
-// Frame takes a frame from the target.
+// Frame handles a frame from the target.
 func (s *Source) Frame(f *Frame, now int64) []Action {
 	if f.Move != s.initial.MoveID || s.phase == aborting || s.phase == finished {
 		return nil
 	}
 	switch f.Kind {
 	case FrameRefuse:
-		s.abort(fmt.Sprintf("the target refuses: %.*q", MaxReason, f.Body), now)
+		s.abort(fmt.Sprintf("the target refused: %.*q", MaxReason, f.Body), now)
 	case FrameAck:
 		s.handleAck(f.Seq, now)
 	case FrameReady:
@@ -176,10 +175,10 @@ func (s *Source) Frame(f *Frame, now int64) []Action {
 	return s.takeActions()
 }
 
-// acknowledged forgets the chunks before seq.
+// handleAck discards the chunks before seq.
 func (s *Source) handleAck(seq uint64, now int64) {
 	if seq <= s.base || seq > s.next {
-		return // late, or not ours
+		return // The acknowledgement is late or invalid.
 	}
 	for ; s.base < seq; s.base++ {
 		s.bytes -= len(s.unacked[0])
@@ -200,7 +199,7 @@ func (s *Source) resend(now int64) {
 	}
 }
 
-// Linked is to be called when the link to the target is back. Chunks on their way may be lost.
+// Reconnected must be called when the link to the target is restored, because chunks in flight may have been lost.
 func (s *Source) Reconnected(now int64) []Action {
 	if s.phase == copying || s.phase == sealed {
 		s.resend(now)
@@ -208,22 +207,22 @@ func (s *Source) Reconnected(now int64) []Action {
 	return s.takeActions()
 }
 
-// Suspected is to be called when the target is suspected to be down, so that clients who wait at the seal do not
-// wait for it.
+// Suspected must be called when the target is suspected of being down. It aborts a sealed move, so that blocked clients
+// do not have to wait for the target.
 func (s *Source) Suspected(now int64) []Action {
 	if s.phase == sealed || s.phase == deciding {
-		s.abort("the target is taken to be down", now)
+		s.abort("the target is suspected of being down", now)
 	}
 	return s.takeActions()
 }
 
-// Tick is to be called every few milliseconds. behind is the present engine.Progress.Behind.
+// Tick must be called every few milliseconds. behind is the current value of engine.Progress.PendingBytes.
 func (s *Source) Tick(now int64, behind int) []Action {
 	s.progress.PendingBytes = behind
 	switch s.phase {
 	case copying, sealed:
 		if len(s.unacked) > 0 && now-s.ackedAt >= StallTimeout {
-			s.abort("the target does not answer", now)
+			s.abort("the target is not responding", now)
 			break
 		}
 		if len(s.unacked) > 0 && now-s.sentAt >= ResendAfter {
@@ -239,13 +238,13 @@ func (s *Source) Tick(now int64, behind int) []Action {
 		}
 	}
 	if (s.phase == sealed || s.phase == deciding) && now-s.sealedAt >= SealTimeout {
-		s.abort("sealed for too long", now)
+		s.abort("the shard was sealed for too long", now)
 	}
 	return s.takeActions()
 }
 
-// giveUp proposes to abort the move. The shard stays sealed until the catalog has decided, as the move may have been
-// committed.
+// abort proposes to abort the move. A sealed shard stays sealed until the catalog has decided, because the move may
+// already have been committed.
 func (s *Source) abort(reason string, now int64) {
 	s.phase, s.abortReason = aborting, reason
 	s.unacked, s.bytes = nil, 0
@@ -261,7 +260,7 @@ func (s *Source) propose(now int64) {
 	}
 }
 
-// Assigned takes the shard's newest assignment.
+// Assigned receives the shard's latest assignment.
 func (s *Source) Assigned(p topology.Assignment, now int64) []Action {
 	if s.phase == finished {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// flood is a shard that moves over a slow link while clients write to it as fast as it lets
-// them. Its time goes by in steps of a millisecond.
+// flood simulates a shard that moves over a slow link while clients write as fast as it allows. Time advances in steps
+// of one millisecond.
 type flood struct {
 	from, to *engine.Engine
 	set      *command.Info
@@ -24,20 +24,20 @@ type flood struct {
 	source   *Source
 	target   *Target
 	now      int64
-	todo     []Action // of the source, on its shard
-	inFlight [][]byte // chunks on their way
-	blocked  int      // clients whose command is held back
+	todo     []Action // pending actions on the source's shard
+	inFlight [][]byte // chunks in flight
+	blocked  int      // number of blocked clients
 	writes   int
-	wrote    int64 // when the last write was done
+	wrote    int64 // time of the last completed write
 	done     bool
 }
 
 const (
 	floodClients = 50
-	floodWrites  = 60      // a millisecond, of all clients
-	floodLink    = 80_000  // bytes a millisecond
-	floodPause   = 60      // the longest time without a write, milliseconds
-	floodEnd     = 600_000 // a move that takes longer does not end
+	floodWrites  = 60      // per millisecond, across all clients
+	floodLink    = 80_000  // bytes per millisecond
+	floodPause   = 60      // longest allowed time without a write, in milliseconds
+	floodEnd     = 600_000 // a move that takes longer is considered stuck
 )
 
 func newFlood(t *testing.T, keys, size int) *flood {
@@ -61,7 +61,7 @@ func newFlood(t *testing.T, keys, size int) *flood {
 	return f
 }
 
-// write has a client write to the next key, unless all of them are held back.
+// write makes one client write to the next key, unless all clients are blocked.
 func (f *flood) write() {
 	if f.blocked == floodClients {
 		return
@@ -104,7 +104,7 @@ func (f *flood) dispatch(actions []Action) {
 	}
 }
 
-// work carries out what the source wants done on its shard.
+// work performs the source's pending actions on its shard.
 func (f *flood) work(t *testing.T) {
 	for len(f.todo) > 0 {
 		a := f.todo[0]
@@ -125,7 +125,7 @@ func (f *flood) work(t *testing.T) {
 	}
 }
 
-// A shard moves however fast clients write to it, and holds them back for moments only.
+// TestMoveUnderWriteLoad verifies that a move finishes however fast clients write, and blocks them only briefly.
 func TestMoveUnderWriteLoad(t *testing.T) {
 	for _, c := range []struct{ keys, size int }{{10, 4000}, {5000, 4000}, {200, 40_000}, {100_000, 50}} {
 		t.Run(fmt.Sprintf("%d keys of %d bytes", c.keys, c.size), func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 			longest, budget := int64(0), 0
 			for ; !f.done; f.now++ {
 				if f.now > floodEnd {
-					t.Fatalf("the move does not end: %+v", f.source.Status())
+					t.Fatalf("the move did not end: %+v", f.source.Status())
 				}
 				for range floodWrites {
 					f.write()
@@ -152,10 +152,10 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 				}
 				budget = min(budget, floodLink)
 			}
-			t.Logf("it takes %d ms for %d bytes, in which there are %d writes; the longest pause is %d ms",
+			t.Logf("took %d ms for %d bytes, with %d writes; the longest pause was %d ms",
 				f.now, f.source.Status().Bytes, f.writes, longest)
 			if longest > floodPause {
-				t.Errorf("nobody writes for %d ms", longest)
+				t.Errorf("writes were blocked for %d ms", longest)
 			}
 			if err := f.to.EndImport(f.now); err != nil {
 				t.Fatal(err)

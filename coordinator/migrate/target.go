@@ -6,28 +6,28 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Target is the end of a move at the node that the shard moves to. It needs no clock, as the source repeats lost
-// chunks.
+// Target is the side of a move that runs on the node receiving the shard. It needs no clock, because the source resends
+// lost chunks.
 type Target struct {
 	shard   int
 	initial topology.Assignment
 	actions []Action
 
-	next      uint64   // number of the chunk that is needed next, or is being imported
-	queue     [][]byte // from next on
-	bytes     int      // of queue
-	importing bool     // the first of the queue is being imported
+	next      uint64   // sequence number of the chunk that is needed next or is being imported
+	queue     [][]byte // received chunks, starting at next
+	bytes     int      // total size of queue
+	importing bool     // queue[0] is being imported
 	complete  bool
-	failure   string // why it cannot go on
+	failure   string // why the import cannot continue
 	done      bool
 	err       error
 }
 
-// ErrWithoutData: the move was committed before the target had all data. That cannot happen as long as only the
-// source proposes commits.
-var ErrIncomplete = errors.New("migrate: a move is committed before its data is complete")
+// ErrIncomplete means that the move was committed before the target had all of the data. That cannot happen as long as
+// only the source proposes the commit.
+var ErrIncomplete = errors.New("migrate: move committed before all data was received")
 
-// NewTarget returns the target of the move that the shard's assignment names.
+// NewTarget returns the Target for the move that assignment names.
 func NewTarget(shard int, assignment topology.Assignment) *Target {
 	return &Target{shard: shard, initial: assignment}
 }
@@ -39,16 +39,16 @@ func (t *Target) Begin() []Action {
 	return t.takeActions()
 }
 
-// Over tells whether the move has ended, and there will be no more actions.
+// Done reports whether the move has ended, after which there are no more actions.
 func (t *Target) Done() bool { return t.done }
 
-// Err is ErrWithoutData or nil.
+// Err returns ErrIncomplete if the move was committed too early, and nil otherwise.
 func (t *Target) Err() error { return t.err }
 
-// Move returns the move's identity.
+// Move returns the move's ID.
 func (t *Target) Move() uint64 { return t.initial.MoveID }
 
-// Frame takes a frame from the source, and keeps its body.
+// Frame handles a frame from the source. It retains the frame's Body.
 func (t *Target) Frame(f *Frame) []Action {
 	if f.Move != t.initial.MoveID || f.Kind != FrameChunk || t.done {
 		return nil
@@ -57,9 +57,9 @@ func (t *Target) Frame(f *Frame) []Action {
 	case t.failure != "":
 		t.sendFrame(FrameRefuse, []byte(t.failure))
 	case f.Seq < t.next:
-		t.sendFrame(FrameAck, nil) // the acknowledgement was lost
+		t.sendFrame(FrameAck, nil) // The earlier acknowledgement was lost.
 	case f.Seq != wanted || len(t.queue) >= Window || t.bytes >= WindowBytes:
-		// A chunk before it is missing, and the source will repeat both; or it is here already.
+		// Drop a chunk that is out of order, already queued or beyond the window. The source resends it if necessary.
 	default:
 		t.queue = append(t.queue, f.Body)
 		t.bytes += len(f.Body)
@@ -75,7 +75,7 @@ func (t *Target) importNext() {
 	}
 }
 
-// Imported takes the results of engine.ImportChunk and engine.ImportComplete.
+// Imported receives the result of an ImportChunk action, and whether the import is now complete.
 func (t *Target) Imported(complete bool, err error) []Action {
 	if t.done {
 		return nil
@@ -98,7 +98,7 @@ func (t *Target) Imported(complete bool, err error) []Action {
 	return t.takeActions()
 }
 
-// Linked is to be called when the link to the source is back.
+// Reconnected must be called when the link to the source is restored.
 func (t *Target) Reconnected() []Action {
 	if !t.done && t.failure == "" {
 		t.sendFrame(FrameReady, nil)
@@ -106,7 +106,7 @@ func (t *Target) Reconnected() []Action {
 	return t.takeActions()
 }
 
-// Assigned takes the shard's newest assignment.
+// Assigned receives the shard's latest assignment.
 func (t *Target) Assigned(p topology.Assignment) []Action {
 	if t.done {
 		return nil

@@ -1,42 +1,43 @@
-// Package participant is a node's part in sagas: what the coordinators of all nodes order
-// of it, and what it decides with other participants where a coordinator is gone.
+// Package participant implements a node's side of two-phase commit. It executes the requests of saga coordinators on
+// all nodes, and decides the outcome together with the other participants when a coordinator is gone.
 //
-// A saga has one participant on each node that has some of its keys, however many shards
-// these are in. The participant hands each shard its task (engine.Task), puts the replies
-// together, and ends all of them in the same way.
+// A saga has one participant on each node that holds any of its keys, however many shards those keys are in. The
+// participant gives each shard its task (engine.Task), merges the replies, and commits or aborts all of its shards
+// alike.
 //
 // # Commit
 //
-// With the last round of steps, or after it, the coordinator asks all participants to
-// prepare: engine.Order.Prepare names them all. One that has all its locks and has run its
-// steps is prepared, and its answer a promise: it neither commits nor aborts by itself. One
-// whose step has not met its engine.Expectation is not prepared. When
-// all have answered the saga is committed, wherever that is known. So the client has its
-// reply then, after one round trip if the steps were known beforehand.
+// With or after the last round of steps, the coordinator asks all participants to prepare. That request lists every
+// participant. A participant that holds all of its locks and has run its steps is prepared, and its response is a vote:
+// from then on it neither commits nor aborts on its own. A participant does not prepare if one of its steps violates
+// its engine.Expectation. The saga is committed as soon as all participants have prepared, whether or not anyone knows
+// that yet. The client gets its reply when the coordinator has all responses, which takes one round trip if the steps
+// were known in advance.
 //
 // # Without the coordinator
 //
-// A participant that is not prepared aborts when its coordinator is gone. A prepared one asks
-// the others. Whoever is prepared says Yes, and from then on does not obey the coordinator's
-// Abort either, but asks in its turn; whoever is not says No, and never will prepare that
-// attempt. All Yes: commit; one No: abort. So whoever is left comes to the same decision, and
-// to the same as the coordinator if that lives after all. What has been lost with its process
-// counts as a Yes, as its client may have been told OK. So does the coordinator's own node
-// while it is down, provided that all others have really said Yes: its participant was
-// prepared before any other was asked to be. Any other node that is down is waited for,
+// A participant that is not prepared aborts when its coordinator is gone. A prepared one polls the others. A prepared
+// participant votes yes. From then on it ignores an abort from the coordinator and polls the others itself. An
+// unprepared participant votes no and will never prepare that attempt. The saga commits if all vote yes and aborts if
+// any votes no. All survivors therefore reach the same decision, which also matches the coordinator's if that is still
+// alive.
+//
+// A participant whose data was lost with its process counts as a yes, because the client may have been told OK. The
+// participant on the coordinator's node also counts as a yes while that node is down, provided that all others have
+// actually voted yes, because it prepared before any other was asked to. Any other node that is down is waited for,
 // with or without a disk, because its process may be alive.
 //
 // # After a restart
 //
-// The log of a node with a disk has what each participant has promised, and how that has ended
-// (about.go), before anybody hears of it. So the node's next process answers for the last one: Host.Heir.
-// A participant that was prepared may have said Yes, and asks the others. What the log does not have is
-// a No. Who is down with a disk is waited for.
+// A node with a disk logs each participant's prepare record and outcome before it reveals them. Its next incarnation
+// can therefore respond on behalf of the previous one (see Host.Successor). A recovered prepared participant may have
+// voted yes, so it polls the others. A saga that is not in the log gets a no. A node with a disk that is down is waited
+// for.
 //
-// # What is remembered
+// # Retaining outcomes
 //
-// How an attempt has ended must be known as long as another participant may ask, or a late
-// copy of its orders may come. Coordinators count time in eras: the next one begins when all
-// has ended everywhere that was ending in the era before this one. So what ended two eras ago
-// is forgotten, and orders that are two eras old are ignored.
+// The outcome of an attempt must be remembered for as long as another participant may ask for it or a delayed duplicate
+// of its requests may arrive. Coordinators measure this time in eras. A new era begins once every saga that began to
+// commit in the previous era has finished on all nodes. Participants forget outcomes that are two eras old and ignore
+// requests that are two eras old.
 package participant

@@ -8,27 +8,29 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Eras is how a coordinators' process counts time. Its methods may be called from any goroutine.
+// Eras is the logical clock that tells participants when they may forget the outcomes of one coordinator node's sagas.
+// It is safe for concurrent use.
 type Eras struct {
 	current atomic.Uint32
-	ending  [2]atomic.Int64 // sagas by the parity of the era in which they began to end
+	ending  [2]atomic.Int64 // committing sagas, indexed by the parity of their era
 
-	hasHolds atomic.Bool // there are debts
+	hasHolds atomic.Bool // holds is not empty.
 	mu       sync.Mutex
-	holds    map[eraHold]int // how many sagas have each
+	holds    map[eraHold]int // the number of sagas that have each hold
 }
 
-// debt is an order to keep an outcome of an era, which a process has not answered yet.
+// eraHold is a request to retain an outcome from an era, which an incarnation has not acknowledged yet.
 type eraHold struct {
 	to  topology.IncarnationID
 	era uint32
 }
 
-// Owe notes that a process is out of reach and must not forget the outcome of a saga of this era. Eras go on for all other
-// processes, so that these need not remember more and more. Pay must follow, once it has heard so.
+// Hold records that an incarnation is unreachable and must not forget the outcome of a saga from the given era. Eras
+// keep advancing for all other incarnations, so that their memory use stays bounded. Release must be called once the
+// incarnation has acknowledged.
 func (e *Eras) Hold(to topology.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, 1) }
 
-// Pay ends what Owe has begun.
+// Release undoes one call of Hold.
 func (e *Eras) Release(to topology.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, -1) }
 
 func (e *Eras) adjustHold(d eraHold, delta int) {
@@ -43,14 +45,15 @@ func (e *Eras) adjustHold(d eraHold, delta int) {
 	e.hasHolds.Store(len(e.holds) > 0)
 }
 
-// Early tells whether an order of this era must not go to a process yet, as it would make that forget too much.
+// MustWithhold reports whether a request from the given era must not be sent to an incarnation yet, because it would
+// make that incarnation forget an outcome that is on hold.
 func (e *Eras) MustWithhold(to topology.IncarnationID, era uint32) bool {
 	if !e.hasHolds.Load() {
 		return false
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for d := range e.holds { // the order has no effect
+	for d := range e.holds { // Iteration order does not matter.
 		if d.to == to && d.era+1 < era {
 			return true
 		}
@@ -58,10 +61,10 @@ func (e *Eras) MustWithhold(to topology.IncarnationID, era uint32) bool {
 	return false
 }
 
-// Now returns the era.
+// Current returns the current era.
 func (e *Eras) Current() uint32 { return e.current.Load() }
 
-// Enter notes that a saga begins to end, and returns the era in which it does.
+// Enter records that a saga starts to commit, and returns the era that it belongs to.
 func (e *Eras) Enter() uint32 {
 	for {
 		now := e.current.Load()
@@ -73,26 +76,26 @@ func (e *Eras) Enter() uint32 {
 	}
 }
 
-// Leave notes that a saga has ended everywhere which Enter has told that era.
+// Leave records that a saga has finished on all nodes. The argument is the era that Enter returned.
 func (e *Eras) Leave(era uint32) { e.ending[era&1].Add(-1) }
 
-// Tick begins the next era, if nothing is left of the one before this.
+// Tick starts the next era if no saga of the previous era is left.
 func (e *Eras) Tick() {
 	if now := e.current.Load(); e.ending[(now+1)&1].Load() == 0 {
 		e.current.Store(now + 1)
 	}
 }
 
-// era is what participants know of the eras of one process.
+// eraState is what participants know about the eras of one coordinator incarnation.
 type eraState struct {
 	current uint32
-	ended   []*participant // that are remembered, about in the order of their eras
+	ended   []*participant // remembered participants, roughly ordered by era
 }
 
-// late tells whether an order is older than what is still remembered.
+// isStale reports whether a request is older than the outcomes that are still remembered.
 func (e *eraState) isStale(o *engine.SagaRequest) bool { return o.Era+1 < e.current }
 
-// hear takes the era of an order, and forgets what ended two before.
+// advance moves to the era of a request and forgets the participants that ended two eras before it.
 func (e *eraState) advance(s *stripe, now uint32) {
 	if now <= e.current {
 		return
@@ -110,7 +113,7 @@ func (e *eraState) advance(s *stripe, now uint32) {
 	e.ended = e.ended[n:]
 }
 
-// list adds a participant that has ended to those that are to be forgotten.
+// addEnded queues an ended participant to be forgotten with its era.
 func (e *eraState) addEnded(p *participant) {
 	if !p.listed {
 		p.listed = true
@@ -126,10 +129,10 @@ func newParticipant(o *engine.SagaRequest) *participant {
 	return p
 }
 
-// keptReplies bounds the memory for replies, and that for locks, that a participant keeps for the next saga.
+// maxPooledBytes limits the reply buffer and the lock buffer of a pooled participant.
 const maxPooledBytes = 16 << 10
 
-// retire gives back the memory of a participant that has been forgotten, unless its era or its shards still name it.
+// recycle pools a forgotten participant, unless its era or its shards still refer to it.
 func (p *participant) recycle() {
 	if max(cap(p.response.Out), cap(p.locks)) > maxPooledBytes || p.listed || p.ending.Load() {
 		return

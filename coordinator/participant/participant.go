@@ -9,58 +9,61 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// participant is a saga's part on this node. What is guarded by its stripe's mutex is changed
-// by others while the participant is inside only as far as that is said.
+// participant is one saga's state on this node. It is guarded by its stripe's mutex. While dispatching is set, the
+// dispatching goroutine uses it without the mutex, and other goroutines may change only the fields that coordinate with
+// it, such as abortRequested, pending and delayed.
 type participant struct {
 	saga        engine.SagaID
 	attempt     uint64
 	state       state
-	lastContact int64               // when the coordinator last said something, by this node's clock
+	lastContact int64               // when the coordinator was last heard from, by this node's clock
 	branches    []engine.Work       // the shards on which it has a branch, and their epochs
-	response    engine.SagaResponse // to the last round
+	response    engine.SagaResponse // for the latest round
 	round
 	vote
 	logState
 	endState
 }
 
-// round is what a participant knows of the round under way.
+// round is the state of a participant's current round of steps.
 type round struct {
 	number         uint32
-	dispatching    bool           // a goroutine is handing out its tasks
-	abortRequested bool           // and is to abort afterwards
-	pending        int            // tasks that have not ended
-	delayed        []*engine.Task // that have ended after a wait
-	task           engine.Task    // scratch of who is inside
-	offsets        []replyOffset  // where the replies of each task end that did not wait
+	dispatching    bool           // A goroutine is dispatching the round's tasks.
+	abortRequested bool           // The participant must abort once dispatching ends.
+	pending        int            // the number of unfinished tasks
+	delayed        []*engine.Task // tasks that finished after waiting
+	task           engine.Task    // scratch space for the dispatching goroutine
+	offsets        []replyOffset  // where the replies of each task that did not wait end
 	result         engine.TaskResult
 	budget         reply.Budget // what remains of the limit on the round's replies
 }
 
-// vote is how a participant stands to the decision.
+// vote is a participant's state in the commit protocol.
 type vote struct {
-	// prepared is as of the last round: it has promised to do what is decided.
-	prepared          bool
-	wasPrepared       bool                     // it was prepared before the last round, which only asks whether its locks are still there
-	undecided         []topology.IncarnationID // participants whose Yes is still wanted
-	votedYes          bool                     // its Yes has been given, or is being counted, or may have been by an earlier process
-	coordinatorFailed bool                     // the coordinator has failed
-	assumedYes        bool                     // the Yes of a participant that was lost with its data has been assumed
-	unansweredPolls   int                      // how often others were asked while one was down, or cut off
+	// prepared is set if, as of the latest round, the participant is bound to follow the commit decision.
+	prepared    bool
+	wasPrepared bool                     // It prepared before the latest round, which only confirms its locks.
+	undecided   []topology.IncarnationID // participants whose yes vote is still missing
+	// It has given its yes vote or started polling, or a previous incarnation may have.
+	votedYes          bool
+	coordinatorFailed bool // The coordinator has left the decision to the participants.
+	assumedYes        bool // A participant that was lost with its data has been counted as a yes.
+	unansweredPolls   int  // polls during which another participant was down or partitioned
 }
 
-// end is of a participant that has ended.
+// endState is the state of a participant that has ended.
 type endState struct {
-	era    uint32
-	pinned bool        // not to be forgotten: the coordinator does not know how, or has said so
-	listed bool        // among those that its era forgets
-	ending atomic.Bool // its shards are still being told
+	era uint32
+	// It must not be forgotten, because the coordinator does not know the outcome or asked to retain it.
+	pinned bool
+	listed bool        // It is queued to be forgotten with its era.
+	ending atomic.Bool // Its shards are still being told the outcome.
 }
 
 type state uint8
 
 const (
-	idle state = iota // its last round is answered, or there was none
+	idle state = iota // No round is in progress.
 	running
 	committed
 	aborted
@@ -68,14 +71,15 @@ const (
 
 type replyOffset struct{ out, ends int }
 
-// confirming tells that p was prepared, and waits for its shards to say that the locks are still there. It must not abort meanwhile: on the
-// coordinator's node it counts as a Yes once that is down.
+// confirming reports whether p is prepared and is waiting for its shards to confirm that they still hold its locks. It
+// must not abort in that state, because the participant on the coordinator's node counts as a yes once that node is
+// down.
 func (p *participant) confirming() bool { return p.wasPrepared && p.state == running }
 
 func (p *participant) ended() bool { return p.state >= committed }
 
-// begin begins a round and returns its work. If there is none, the shards are asked whether
-// what the saga has there is still there.
+// beginRound starts a round and returns its work. A request without work makes the shards confirm that they still hold
+// the saga's branches.
 func (p *participant) beginRound(o *engine.SagaRequest) []engine.Work {
 	work := o.Work
 	if len(work) == 0 {
@@ -91,7 +95,7 @@ func (p *participant) beginRound(o *engine.SagaRequest) []engine.Work {
 	return work
 }
 
-// collect takes the result of a task that has been handed out.
+// collect records the result of a task that has just been dispatched.
 func (p *participant) collect(t *engine.Task) {
 	if t.Result != engine.Waiting {
 		p.response.Out, p.response.Ends, p.budget = t.Out, t.Ends, t.Budget
@@ -108,7 +112,7 @@ func (p *participant) addResult(t *engine.Task) {
 	}
 }
 
-// complete ends a round all of whose tasks have ended, and returns the answer.
+// completeRound finishes a round whose tasks have all ended, and returns the response.
 func (p *participant) completeRound() *engine.SagaResponse {
 	for _, t := range p.delayed {
 		p.addResult(t)
@@ -134,7 +138,7 @@ func (p *participant) completeRound() *engine.SagaResponse {
 	return &p.response
 }
 
-// assemble puts the replies into the order of the tasks.
+// mergeReplies puts the replies of immediate and delayed tasks into task order.
 func (p *participant) mergeReplies() {
 	slices.SortFunc(p.delayed, func(a, b *engine.Task) int { return a.Index - b.Index })
 	var out []byte
@@ -158,7 +162,7 @@ func (p *participant) mergeReplies() {
 	p.response.Out, p.response.Ends, p.delayed = out, ends, nil
 }
 
-// repeat returns what is to be said to an order that has come before.
+// respondToDuplicate returns the response to a request that was received before, or nil if there is none.
 func (p *participant) respondToDuplicate(o *engine.SagaRequest) *engine.SagaResponse {
 	switch {
 	case p.state == aborted, p.state == committed && o.Round != p.number:
@@ -166,10 +170,10 @@ func (p *participant) respondToDuplicate(o *engine.SagaRequest) *engine.SagaResp
 	case p.state == running, o.Round != p.number:
 		return nil
 	}
-	return p.response.Clone() // who has asked before may still be reading it
+	return p.response.Clone() // The recipient of the first response may still be reading it.
 }
 
-// outcome returns the answer that tells how the attempt has ended.
+// outcome returns the response that reports whether the attempt committed or aborted.
 func (p *participant) outcome() *engine.SagaResponse {
 	a := &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: p.saga, Attempt: p.attempt}
 	if p.state == committed {

@@ -12,14 +12,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// net is some processes whose participants hear of each other at once. Process 9 coordinates
-// all sagas.
+// net is a set of processes whose participants exchange messages instantly. Incarnation 9 coordinates all sagas.
 type net struct {
 	t          *testing.T
 	now        int64
 	nodes      map[topology.IncarnationID]*node
 	status     map[topology.IncarnationID]Status
-	successors map[topology.IncarnationID]topology.IncarnationID // of processes that have ended
+	successors map[topology.IncarnationID]topology.IncarnationID // the successors of incarnations that have exited
 	missing    bool
 }
 
@@ -27,13 +26,13 @@ type node struct {
 	*Participants
 	net         *net
 	self        topology.IncarnationID
-	tasks       []string              // that shards were given
-	responses   []string              // what the coordinator was told
-	busy        []*engine.Task        // that wait at shards
+	tasks       []string              // the tasks that its shards were given
+	responses   []string              // the responses sent to the coordinator
+	busy        []*engine.Task        // tasks that are waiting on shards
 	busyShards  map[int]bool          // shards that are busy
-	undelivered []*engine.SagaRequest // that were not delivered
+	undelivered []*engine.SagaRequest // requests that were not delivered
 	log         *changelog.Log
-	disk        []byte // what the log has
+	disk        []byte // the contents of the log
 }
 
 const coordinator = 9
@@ -50,7 +49,6 @@ func newNet(t *testing.T) *net {
 
 func (n *node) Self() topology.IncarnationID { return n.self }
 
-// Do runs each task as if its steps had answered with the shard's number.
 func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (n *node) Do(t *engine.Task) {
@@ -112,7 +110,7 @@ func text(a *engine.SagaResponse) string {
 	return name
 }
 
-// run orders a round on shards; all are asked to prepare if prepare says so.
+// run requests a round on the given shards. If prepare is set, the request also asks to prepare.
 func (n *net) run(at topology.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
 	o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
@@ -141,28 +139,27 @@ func (n *net) tick(ms int64) {
 func (n *net) expect(what, got, want string) {
 	n.t.Helper()
 	if got != want {
-		n.t.Errorf("%s: %q, want %q", what, got, want)
+		n.t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }
 
-// did expects the tasks that a node's shards have had since.
+// did checks the tasks that a node's shards have been given since the last check.
 func (n *net) did(at topology.IncarnationID, want ...string) {
 	n.t.Helper()
 	if m := n.nodes[at]; !slices.Equal(m.tasks, want) {
-		n.t.Errorf("process %d has done %q, want %q", at, m.tasks, want)
+		n.t.Errorf("incarnation %d ran %q, want %q", at, m.tasks, want)
 	}
 	n.nodes[at].tasks = nil
 }
 
-// Two shards of a node are one participant, whose replies come in the order of the work, also
-// if one of them was busy.
+// All shards of a node form one participant, whose replies are in the order of the work even if one shard was busy.
 func TestOneParticipantForAllShards(t *testing.T) {
 	n := newNet(t)
 	n.expect("run", n.run(1, 1, 1, true, 3, 4, 5), "ran 3 4 5")
-	n.expect("the same once more", n.run(1, 1, 1, true, 3, 4, 5), "ran 3 4 5")
+	n.expect("duplicate run", n.run(1, 1, 1, true, 3, 4, 5), "ran 3 4 5")
 	n.did(1, "run 3", "run 4", "run 5")
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
-	n.expect("commit once more", n.end(1, engine.RequestCommit, 1), "committed")
+	n.expect("duplicate commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.did(1, "commit 3", "commit 4", "commit 5")
 
 	m := n.nodes[2]
@@ -171,23 +168,23 @@ func TestOneParticipantForAllShards(t *testing.T) {
 	completeTask(m.busy[0])
 	m.busy[0].Done(m.busy[0])
 	if want := []string{"ran 3 4 5"}; !slices.Equal(m.responses, want) {
-		t.Errorf("told %q", m.responses)
+		t.Errorf("sent responses %q", m.responses)
 	}
 	n.expect("abort", n.end(2, engine.RequestAbort, 1), "aborted")
-	n.expect("a late copy", n.run(2, 1, 1, true, 3), "aborted")
+	n.expect("late duplicate", n.run(2, 1, 1, true, 3), "aborted")
 }
 
-// An attempt that was aborted before it came is never done, the next one is.
+// An attempt whose abort arrives first is never run, but the next attempt is.
 func TestAbortBeforeRun(t *testing.T) {
 	n := newNet(t)
 	n.expect("abort", n.end(1, engine.RequestAbort, 1), "aborted")
 	n.expect("run", n.run(1, 1, 1, false, 3), "aborted")
 	n.expect("run again", n.run(1, 2, 1, false, 3), "ran 3")
-	n.expect("a second round of what is not there", n.run(2, 2, 2, false, 3), "elsewhere")
+	n.expect("second round of an unknown attempt", n.run(2, 2, 2, false, 3), "elsewhere")
 	n.did(1, "run 3")
 }
 
-// All are prepared, and nobody hears from the coordinator: they commit.
+// If all participants are prepared and none can reach the coordinator, they commit.
 func TestPreparedCommitWithoutCoordinator(t *testing.T) {
 	for _, status := range []Status{Unreachable, Down, Gone} {
 		n := newNet(t)
@@ -198,12 +195,12 @@ func TestPreparedCommitWithoutCoordinator(t *testing.T) {
 		n.tick(resolveInterval)
 		n.did(1, "run 3", "commit 3")
 		n.did(2, "run 4", "commit 4")
-		n.status[coordinator] = Up // it was only away, and has given up
-		n.expect("its abort", n.end(1, engine.RequestAbort, 1), "committed")
+		n.status[coordinator] = Up // It was only unreachable, and has given up.
+		n.expect("the coordinator's abort", n.end(1, engine.RequestAbort, 1), "committed")
 	}
 }
 
-// One is not prepared: nobody commits, whatever it is asked for later.
+// If one participant is not prepared, none commits, even if it is asked to prepare later.
 func TestUnpreparedParticipantAborts(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
@@ -213,35 +210,33 @@ func TestUnpreparedParticipantAborts(t *testing.T) {
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
 	n.did(2, "run 4", "abort 4")
-	n.expect("to prepare", n.run(2, 1, 2, true), "aborted")
+	n.expect("late prepare", n.run(2, 1, 2, true), "aborted")
 }
 
-// A participant that has said yes to another does not obey the coordinator's abort: the other
-// may have committed.
+// A participant that has voted yes ignores the coordinator's abort, because another participant may have committed.
 func TestYesVoteIsBinding(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.status[coordinator], n.status[2] = Unreachable, Unreachable
 	n.now += resolveInterval
-	n.nodes[1].Tick(n.now) // it asks 2 in vain
+	n.nodes[1].Tick(n.now) // Its request to participant 2 is lost.
 	n.status[coordinator] = Up
 	n.expect("abort", n.end(1, engine.RequestAbort, 1), "")
 	n.status[2] = Up
-	n.expect("abort elsewhere", n.end(2, engine.RequestAbort, 1), "aborted")
+	n.expect("abort on the other participant", n.end(2, engine.RequestAbort, 1), "aborted")
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
 }
 
-// Yes binds also while the coordinator asks whether the locks are still there, and the shard is
-// busy.
+// A yes vote is binding even if the coordinator then asks to confirm the locks while the shard is busy.
 func TestYesVoteIsBindingWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.status[coordinator] = Unreachable
 	n.now += resolveInterval
-	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
+	n.nodes[2].Tick(n.now) // Participant 1 votes yes, so 2 commits.
 	n.nodes[1].busyShards[3] = true
 	n.run(1, 1, 2, false)
 	n.tick(resolveInterval)
@@ -249,7 +244,7 @@ func TestYesVoteIsBindingWhileConfirming(t *testing.T) {
 	n.did(2, "run 4", "commit 4")
 }
 
-// Who knows that the saga was committed says so, also if others cannot be asked.
+// A participant that knows that the saga committed says so, which suffices even if the others are unreachable.
 func TestKnownCommitDecides(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []topology.IncarnationID{1, 2} {
@@ -264,7 +259,7 @@ func TestKnownCommitDecides(t *testing.T) {
 	n.did(1, "run 3", "commit 3")
 }
 
-// Nothing is left of a process that is gone.
+// No state is left for a coordinator that is gone.
 func TestGoneCoordinatorIsForgotten(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
@@ -277,17 +272,17 @@ func TestGoneCoordinatorIsForgotten(t *testing.T) {
 	}
 }
 
-// Outcomes are forgotten two eras later, but for those that a participant may still ask for.
+// Outcomes are forgotten after two eras, except for those that another participant may still ask for.
 func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
 	if !n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
-		t.Error("it does not say that it keeps the outcome")
+		t.Error("the participant does not confirm that it retains the outcome")
 	}
-	n.end(1, engine.RequestCommit, 1) // the order from before, which comes late
+	n.end(1, engine.RequestCommit, 1) // a late duplicate of the earlier request
 	live := func() int { return len(n.nodes[1].stripe(7).live) }
-	other := func(era uint32) { // of the same stripe
+	other := func(era uint32) { // Runs another saga in the same stripe.
 		id := engine.SagaID(8)
 		for n.nodes[1].stripe(id) != n.nodes[1].stripe(7) {
 			id++
@@ -296,20 +291,20 @@ func TestEras(t *testing.T) {
 		n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true}})
 	}
 	if other(2); live() != 1 {
-		t.Fatal("an outcome that was to be kept is forgotten")
+		t.Fatal("a retained outcome was forgotten")
 	}
 	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true}})
 	if other(3); live() != 1 {
-		t.Fatal("it is forgotten after one era")
+		t.Fatal("the outcome was forgotten after one era")
 	}
 	if other(4); live() != 0 {
-		t.Fatal("it is never forgotten")
+		t.Fatal("the outcome is never forgotten")
 	}
-	n.expect("an order of two eras ago", n.run(1, 1, 1, false, 3), "")
+	n.expect("a request from two eras ago", n.run(1, 1, 1, false, 3), "")
 }
 
-// The vote of a coordinator's node that is down is inferred from the other votes, so it cannot be inferred if one of
-// those was lost. That vote may have been a No, after which the coordinator's node has aborted.
+// When the coordinator's node is down, its vote is inferred from the other votes, so it cannot be inferred if one of
+// those was lost. That vote may have been a no, after which the coordinator's node aborted.
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
 	n.nodes[1].Handle(&engine.SagaRequest{

@@ -10,66 +10,66 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Host is the node as its participants know it. Its methods do not block.
+// Host gives participants access to their node. Its methods must not block.
 type Host interface {
-	// Self is the number of this process.
+	// Self returns the incarnation that the participants belong to.
 	Self() topology.IncarnationID
-	// Do has a shard of this node carry out a task, a copy of it (engine.Task.Post) if the
-	// shard is busy.
+	// Do runs a task on a shard of this node. If the shard is busy, it is sent a copy of the task instead (see
+	// engine.Task.CloneForSend).
 	Do(t *engine.Task)
-	// Prefetch prepares the next tasks of a saga, which have this work, and returns how many.
+	// Prefetch warms the CPU cache for a prefix of the saga's work, and returns the length of that prefix.
 	Prefetch(saga engine.SagaID, work []engine.Work) int
-	// Tell sends an answer to the coordinator of its saga. It may be lost.
+	// SendResponse sends a response to the coordinator of its saga. The response may be lost.
 	SendResponse(a *engine.SagaResponse)
-	// Ask sends an order to the participant of a saga at another process. It may be lost.
+	// SendRequest sends a request to the saga's participant in another incarnation. The request may be lost.
 	SendQuery(to topology.IncarnationID, o *engine.SagaRequest)
-	// Standing tells what is known of a process.
+	// Status returns what this node knows about an incarnation.
 	Status(p topology.IncarnationID) Status
-	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
-	// has taken that over, or a later one of its member, which has p's data from its disk.
+	// Successor returns the incarnation that now responds for p's votes, and its status. That is p itself, even if
+	// another node has adopted it, or a later incarnation of the same member that recovered p's data from disk.
 	Successor(p topology.IncarnationID) (topology.IncarnationID, Status)
-	// Missing reports whether a member is down or unreachable. It may ask for an outcome later even if it has no disk,
-	// because its process may be alive.
+	// AnyMemberMissing reports whether any member is down or unreachable. Such a member may ask for an outcome later
+	// even if it has no disk, because its process may be alive.
 	AnyMemberMissing() bool
-	// Log keeps what participants have promised; nil: that ends with the process.
+	// Log returns the log that stores prepare records and outcomes. If it is nil, they are lost with the process.
 	Log() *changelog.Log
 }
 
-// Standing is what is known of a process.
+// Status is what a node knows about the liveness of an incarnation.
 type Status uint8
 
 const (
 	Up          Status = iota
-	Unreachable        // it does not answer this node just now
-	Partitioned        // it has not for seconds, and is not down: it may do anything that one does that is up
-	Down               // its lease has run out; it may come back with all that it has
-	Gone               // for good, with all that it had in memory
+	Unreachable        // It is not responding to this node at the moment.
+	Partitioned        // It has not responded for seconds but is not down, so it may still be acting.
+	Down               // Its lease has expired, but it may return with all of its state.
+	Gone               // It has exited for good, and its in-memory state is lost.
 )
 
-// Participants are those of a node. They may be used from any goroutine.
+// Participants holds the participants of one incarnation. It is safe for concurrent use.
 type Participants struct {
 	host        Host
-	incarnation topology.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
+	incarnation topology.IncarnationID // the adopted incarnation of another node, or 0 for this node
 	onTaskDone  func(*engine.Task)
-	// process returns the number of the process that coordinates a saga.
+	// coordinatorOf returns the incarnation that coordinates a saga.
 	coordinatorOf func(engine.SagaID) topology.IncarnationID
-	suspended     atomic.Bool // see Sleep
+	suspended     atomic.Bool // see Suspend
 	stripes       [numStripes]stripe
 }
 
-// stripes keep event loops out of each other's way.
+// numStripes is the number of lock stripes, which reduce contention between event loops.
 const numStripes = 16
 
 type stripe struct {
 	mu   sync.Mutex
 	live map[engine.SagaID]*participant
 	eras map[topology.IncarnationID]*eraState
-	now  int64 // of the last Tick
+	now  int64 // the time of the latest Tick
 	recoveredOutcomes
 }
 
-// New returns the participants of a node; of is 0. Or it returns those of a process of another node, of, that has
-// ended and whose promises this one has taken over. Then host.Self is of.
+// New returns an empty set of participants. If incarnation is 0, they are the node's own. Otherwise they belong to a
+// failed incarnation of another node whose votes this node has adopted, and host.Self must return that incarnation.
 func New(host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID) *Participants {
 	n := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
 	n.onTaskDone = n.taskDone
@@ -80,12 +80,13 @@ func New(host Host, incarnation topology.IncarnationID, coordinatorOf func(engin
 }
 
 func (n *Participants) stripe(id engine.SagaID) *stripe {
-	const odd = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio: spreads successive numbers
+	const odd = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, which spreads consecutive IDs
 	return &n.stripes[uint64(id)*odd>>60]
 }
 
-// Take carries out an order. It returns the answer if that is known at once, which is valid
-// until the coordinator's next order to this participant. Else it is told later, if there is any.
+// Handle executes a request. If the response is available immediately, Handle returns it, and it stays valid until the
+// coordinator's next request to this participant. Otherwise Handle returns nil, and any response is sent later through
+// the Host.
 func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
 	if n.suspended.Load() {
 		return nil
@@ -120,11 +121,11 @@ func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
 	return nil
 }
 
-// run begins a round, or answers again if it is over.
+// run starts a round, or repeats the response if the round has already finished.
 func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	s.mu.Lock()
 	era := s.era(n.coordinatorOf(o.Saga))
-	era.advance(s, o.Era) // first, as that may forget this saga's last attempt
+	era.advance(s, o.Era) // Do this first, because it may forget this saga's previous attempt.
 	p := s.live[o.Saga]
 	if era.isStale(o) || p != nil && (p.attempt > o.Attempt || p.attempt < o.Attempt && p.dispatching) {
 		s.mu.Unlock()
@@ -146,12 +147,14 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaRespons
 		p.logged = n.host.Log() != nil
 		s.live[o.Saga] = p
 	}
-	if p.state != idle || p.number+1 != o.Round || p.votedYes { // bound: the others decide, not who goes on
+	// After a yes vote, the participants decide and the coordinator may not continue.
+	if p.state != idle || p.number+1 != o.Round || p.votedYes {
 		defer s.mu.Unlock()
 		return p.respondToDuplicate(o)
 	}
 	work := p.beginRound(o)
-	p.response.From = n.host.Self() // The answer must not be written after the lock is released, because Tick copies it.
+	// The response must not be written after the lock is released, because Tick copies it.
+	p.response.From = n.host.Self()
 	if p.logged {
 		p.addLocks(o.Work)
 	}
@@ -162,7 +165,7 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaRespons
 	return n.dispatch(s, p, o, work)
 }
 
-// handOut gives each shard its task.
+// dispatch gives each shard its task.
 func (n *Participants) dispatch(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.SagaResponse {
 	ended, prefetched := 0, 0
 	for i := range work {
@@ -201,8 +204,8 @@ func (n *Participants) dispatch(s *stripe, p *participant, o *engine.SagaRequest
 	return n.completeRound(p)
 }
 
-// complete ends a round, and returns the answer. It leaves the node once the log is safe, which says
-// that p is prepared.
+// completeRound finishes a round, logs the prepare record if there is one, and returns the response. The output gate
+// holds the response until that record is committed.
 func (n *Participants) completeRound(p *participant) *engine.SagaResponse {
 	a := p.completeRound()
 	if p.logged && p.prepared && !p.prepareLogged && a.Kind == engine.ResponseRan {
@@ -212,7 +215,7 @@ func (n *Participants) completeRound(p *participant) *engine.SagaResponse {
 	return a
 }
 
-// conclude has the log say how a participant has ended, before anybody hears of it.
+// logOutcome logs the outcome of a participant. It must be called before the outcome is revealed.
 func (n *Participants) logOutcome(p *participant, commit bool) {
 	if log := n.host.Log(); log != nil && (p.prepareLogged || p.wrote && commit) {
 		p.prepareLogged, p.wrote = false, false
@@ -224,7 +227,7 @@ func (p *participant) hasBranch(shard int) bool {
 	return slices.ContainsFunc(p.branches, func(w engine.Work) bool { return w.Shard == shard })
 }
 
-// finished takes a task that had to wait, while its shard runs.
+// taskDone handles the completion of a task that had to wait. It runs on the task's shard.
 func (n *Participants) taskDone(t *engine.Task) {
 	s := n.stripe(t.Saga)
 	s.mu.Lock()
@@ -249,19 +252,20 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 	s.era(n.coordinatorOf(o.Saga)).advance(s, o.Era)
 	p, kept := s.find(o), o.RetainOutcome
 	switch {
-	case p == nil || p.attempt != o.Attempt: // it was lost with the process before this one
+	case p == nil || p.attempt != o.Attempt: // The participant was lost with the previous incarnation.
 	case p.ended():
 		if o.RetainOutcome {
 			p.pinned = true
-		} else if o.NoResponse { // the saga has ended everywhere; another order may be older than one that said Keep
+		} else if o.NoResponse {
+			// The saga has ended everywhere. Any other request may predate one that asked to retain the outcome.
 			s.unpin(n, p, o.Era)
 		}
 		kept = p.pinned
 	case p.state == running:
 		s.mu.Unlock()
-		return nil // a copy of an older attempt's, as it seems
+		return nil // This appears to be a duplicate from an older attempt.
 	case o.NoResponse && !p.prepared:
-		delete(s.live, o.Saga) // nobody will ask how a saga has ended that has only read
+		delete(s.live, o.Saga) // No one will ask for the outcome of a read-only saga.
 		s.mu.Unlock()
 		n.endBranches(p, engine.TaskCommit, o.Now)
 		p.recycle()
@@ -277,7 +281,7 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 	return &engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: o.Saga, Attempt: o.Attempt, OutcomeRetained: kept}
 }
 
-// abort takes the attempt's changes back, unless its participants decide among themselves.
+// abort rolls the attempt back, unless its participants are deciding among themselves.
 func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaResponse {
 	how := engine.TaskAbort
 	if o.WillRetry {
@@ -288,7 +292,7 @@ func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaRespo
 	p := s.find(o)
 	switch {
 	case p != nil && p.attempt == o.Attempt && p.ended():
-		if p.state == aborted { // else the coordinator does not know before it says so
+		if p.state == aborted { // A commit stays pinned until the coordinator confirms that it knows about it.
 			s.unpin(n, p, o.Era)
 		}
 		defer s.mu.Unlock()
@@ -312,7 +316,7 @@ func (n *Participants) abort(s *stripe, o *engine.SagaRequest) *engine.SagaRespo
 	return &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: o.Saga, Attempt: o.Attempt}
 }
 
-// end ends the branches of a participant.
+// endBranches commits or rolls back the participant's branch on each shard.
 func (n *Participants) endBranches(p *participant, how engine.TaskKind, now int64) {
 	n.logOutcome(p, how == engine.TaskCommit)
 	t, prefetched := &p.task, 0
@@ -327,10 +331,10 @@ func (n *Participants) endBranches(p *participant, how engine.TaskKind, now int6
 	p.ending.Store(false)
 }
 
-// Live returns how many participants have not ended.
+// Live returns the number of participants that have not ended.
 func (n *Participants) Live() int { return n.count(func(p *participant) bool { return !p.ended() }) }
 
-// Unlogged tells whether a participant has not ended that began when there was no log.
+// HasUnlogged reports whether any live participant started while the node had no log.
 func (n *Participants) HasUnlogged() bool {
 	return n.count(func(p *participant) bool { return !p.ended() && !p.logged }) > 0
 }

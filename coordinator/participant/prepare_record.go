@@ -11,27 +11,27 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// What the node's log has about a participant that is prepared, besides its changes (changelog.Log.Prepare):
+// Besides a prepared participant's changes, its prepare record (see changelog.Log.Prepare) holds this metadata:
 //
-//	aboutVersion, the number of participants, their processes, and each lock:
-//	its shard, its database or allKeys, the length of its key, its key
+//	metadataVersion, the number of participants, their incarnations, and for each lock:
+//	its shard, its database or allKeys, the length of its key, and the key
 //
-// all numbers as varints. Locks of keys that were only read are there too: the saga may still commit, and
-// until then nobody may change what it has seen.
+// All numbers are varints. Read locks are included, because the saga may still commit and what it has read must not
+// change until then.
 const (
 	metadataVersion = 1
 	allKeys         = keyspace.Databases
 )
 
-// record is what a participant keeps for the log.
+// logState is what a participant tracks for the log.
 type logState struct {
-	logged        bool   // there was a log when it began
-	locks         []byte // those that its tasks have needed, as above
-	prepareLogged bool   // the log says that it is prepared, and not yet how that has ended
-	wrote         bool   // it has changed something
+	logged        bool   // The node had a log when the participant started.
+	locks         []byte // the locks of its tasks, encoded as in the metadata
+	prepareLogged bool   // The log has its prepare record but not yet its outcome.
+	wrote         bool   // It has changed data.
 }
 
-// add adds the locks of a round's work.
+// addLocks encodes the locks that a round's work needs.
 func (r *logState) addLocks(work []engine.Work) {
 	for i := range work {
 		work[i].EachLock(func(key locks.Key) {
@@ -47,12 +47,12 @@ func (r *logState) addLocks(work []engine.Work) {
 	}
 }
 
-// id returns the log's identity of a participant.
+// logID returns the ID under which a participant appears in the log.
 func (n *Participants) logID(p *participant) changelog.Saga {
 	return changelog.Saga{ID: uint64(p.saga), Attempt: p.attempt, InheritedFrom: uint64(n.incarnation)}
 }
 
-// about returns what the log is to have about p.
+// prepareMetadata returns the metadata for the participant's prepare record.
 func (p *participant) prepareMetadata() []byte {
 	b := binary.AppendUvarint([]byte{metadataVersion}, uint64(len(p.undecided)))
 	for _, q := range p.undecided {
@@ -61,18 +61,18 @@ func (p *participant) prepareMetadata() []byte {
 	return append(b, p.logState.locks...)
 }
 
-// Promise is what the log has about a participant that was prepared when the node's process ended.
+// PrepareRecord describes a participant that was prepared when its process died.
 type PrepareRecord struct {
 	Saga         engine.SagaID
 	Attempt      uint64
-	Incarnation  topology.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
+	Incarnation  topology.IncarnationID // the adopted incarnation that prepared it, or 0 for this node
 	Participants []topology.IncarnationID
 	Locks        map[int][]locks.Key // by shard
 }
 
-var errBadMetadata = errors.New("participant: the log says of a prepared saga what this version cannot read")
+var errBadMetadata = errors.New("participant: prepare record is corrupt or has an unsupported version")
 
-// ReadPromise reads what the log has about a participant.
+// ParsePrepareRecord decodes the metadata of a prepare record in the log.
 func ParsePrepareRecord(id changelog.Saga, metadata []byte) (*PrepareRecord, error) {
 	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Incarnation: topology.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
 	r := metadataReader{rest: metadata}

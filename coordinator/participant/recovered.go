@@ -8,21 +8,22 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// past is what the node's log says of an earlier process.
+// recoveredOutcomes holds the commits that were recovered from a previous incarnation's log.
 type recoveredOutcomes struct {
-	committed       map[engine.SagaID]uint64 // attempts that others may still ask for
-	allPresentSince int64                    // since when no member is missing that may ask
+	committed       map[engine.SagaID]uint64 // committed attempts that other participants may still ask about
+	allPresentSince int64                    // the time since which no member has been missing
 }
 
-// Sleep makes all orders count as lost until Wake: participants of an earlier process are still to come.
+// Suspend drops all requests until Resume is called. It is used while the participants of a previous incarnation are
+// being restored.
 func (n *Participants) Suspend() { n.suspended.Store(true) }
 
-// Wake ends that.
+// Resume undoes Suspend.
 func (n *Participants) Resume() { n.suspended.Store(false) }
 
-// Restore brings a participant back that was prepared when an earlier process of this node ended, and whose
-// outcome the log does not have. Its shards have its branches. It may have said yes to others, so it asks them for
-// the outcome. now is in Unix milliseconds.
+// Restore recreates a participant that was prepared when a previous incarnation died and whose outcome is not in the
+// log. Its branches must already be restored on the shards. Because it may have voted yes, it polls the other
+// participants for the outcome. The time now is in Unix milliseconds.
 func (n *Participants) Restore(record *PrepareRecord, now int64) {
 	p := &participant{saga: record.Saga, attempt: record.Attempt, lastContact: now, vote: vote{
 		prepared: true, votedYes: true, undecided: slices.Clone(record.Participants),
@@ -37,7 +38,7 @@ func (n *Participants) Restore(record *PrepareRecord, now int64) {
 	s.mu.Unlock()
 }
 
-// Remember takes a saga that an earlier process of this node has committed: others may ask for that.
+// RestoreCommitted records a saga that a previous incarnation committed, because other participants may ask about it.
 func (n *Participants) RestoreCommitted(id changelog.Saga, now int64) {
 	s := n.stripe(engine.SagaID(id.ID))
 	s.mu.Lock()
@@ -48,12 +49,12 @@ func (n *Participants) RestoreCommitted(id changelog.Saga, now int64) {
 	s.committed[engine.SagaID(id.ID)], s.allPresentSince = id.Attempt, now
 }
 
-// Outcomes returns the sagas that have committed on this node and may still be asked for.
+// Outcomes returns the sagas that have committed on this node and that other participants may still ask about.
 func (n *Participants) Outcomes() (all []changelog.Saga) {
 	for i := range n.stripes {
 		s := &n.stripes[i]
 		s.mu.Lock()
-		for _, p := range s.live { // the order has no effect
+		for _, p := range s.live { // Iteration order does not matter.
 			if p.state == committed {
 				all = append(all, n.logID(p))
 			}
@@ -66,8 +67,8 @@ func (n *Participants) Outcomes() (all []changelog.Saga) {
 	return all
 }
 
-// find returns the participant of an order's saga, also one that has committed in an earlier process; nil:
-// there is none.
+// find returns the participant that a request addresses, including one that committed in a previous incarnation. It
+// returns nil if there is none.
 func (s *stripe) find(o *engine.SagaRequest) *participant {
 	p := s.live[o.Saga]
 	if p != nil || o.Attempt == 0 || s.committed[o.Saga] != o.Attempt {
@@ -80,7 +81,8 @@ func (s *stripe) find(o *engine.SagaRequest) *participant {
 	return p
 }
 
-// fade forgets what an earlier process has committed, once nobody has been missing for long who may ask.
+// expireRecovered forgets the commits of a previous incarnation once all members have been present for
+// outcomeRetention.
 func (s *stripe) expireRecovered(now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

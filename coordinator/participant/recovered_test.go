@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// keep gives the processes logs, whose records are safe at once.
+// withLogs gives each process a log whose records commit immediately.
 func (n *net) withLogs() *net {
 	for _, m := range n.nodes {
 		m.log = changelog.New()
@@ -21,7 +21,7 @@ func (n *net) withLogs() *net {
 	return n
 }
 
-// restart ends a process and begins another, with the next number but ten, that has what its log says.
+// restart replaces incarnation p with incarnation p+10, which recovers from its log.
 func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 	n.t.Helper()
 	was, next := n.nodes[p], p+10
@@ -62,7 +62,7 @@ func (n *net) ticks() {
 	}
 }
 
-// Both were prepared, and their processes end, one after the other or together, whatever the coordinator does.
+// Prepared participants commit after both have restarted, whatever the status of the coordinator.
 func TestPreparedSurvivesRestart(t *testing.T) {
 	for _, status := range []Status{Up, Unreachable, Down, Gone} {
 		n := newNet(t).withLogs()
@@ -76,7 +76,7 @@ func TestPreparedSurvivesRestart(t *testing.T) {
 	}
 }
 
-// What was not prepared is not there any more, and nobody commits.
+// An unprepared participant is lost in a restart, so no participant commits.
 func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
 	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
@@ -89,7 +89,7 @@ func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
 	n.expect("the coordinator's abort", n.end(two, engine.RequestAbort, 1), "aborted")
 }
 
-// Who is down with what it has promised is waited for.
+// A participant that is down with its log is waited for.
 func TestWaitsForDownParticipant(t *testing.T) {
 	for _, prepared := range []bool{true, false} {
 		n := newNet(t).withLogs()
@@ -111,7 +111,7 @@ func TestWaitsForDownParticipant(t *testing.T) {
 	}
 }
 
-// One has committed, was told so by the coordinator, and its process ends: it still knows.
+// A participant that committed on the coordinator's request still knows the outcome after a restart.
 func TestOutcomeSurvivesRestart(t *testing.T) {
 	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
@@ -119,7 +119,7 @@ func TestOutcomeSurvivesRestart(t *testing.T) {
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.status[coordinator], n.status[2], n.missing = Gone, Down, true
 	one := n.restart(1)
-	n.tick(2 * outcomeRetention) // the other one takes long
+	n.tick(2 * outcomeRetention) // The other participant stays down for a long time.
 	n.tick(outcomeRetention)
 	n.expect("a late abort", n.end(one, engine.RequestAbort, 1), "committed")
 	two := n.restart(2)
@@ -131,12 +131,12 @@ func TestOutcomeSurvivesRestart(t *testing.T) {
 	n.tick(outcomeRetention)
 	for _, m := range n.nodes {
 		if s := m.stripe(7); len(s.live) > 0 || len(s.committed) > 0 {
-			t.Errorf("process %d remembers %d participants and %d outcomes", m.self, len(s.live), len(s.committed))
+			t.Errorf("incarnation %d still remembers %d participants and %d outcomes", m.self, len(s.live), len(s.committed))
 		}
 	}
 }
 
-// A clock that is set forth makes nobody forget an outcome, be it of this process or of an earlier one.
+// A forward clock jump does not expire an outcome, whether it is from this incarnation or a previous one.
 func TestOutcomeSurvivesClockJump(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		n := newNet(t).withLogs()
@@ -154,14 +154,14 @@ func TestOutcomeSurvivesClockJump(t *testing.T) {
 	}
 }
 
-// A participant that may have said yes before its process ended does not obey the coordinator's abort.
+// A participant that may have voted yes before a restart ignores the coordinator's abort.
 func TestYesVoteBindsSuccessor(t *testing.T) {
 	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.status[coordinator] = Unreachable
 	n.now += resolveInterval
-	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
+	n.nodes[2].Tick(n.now) // Participant 1 votes yes, so 2 commits.
 	n.status[coordinator] = Up
 	one := n.restart(1)
 	n.expect("abort", n.end(one, engine.RequestAbort, 1), "")
@@ -169,7 +169,7 @@ func TestYesVoteBindsSuccessor(t *testing.T) {
 	n.did(one, "commit 3")
 }
 
-// What the log says of a prepared participant is all read, or refused.
+// A prepare record is parsed completely or rejected.
 func TestParsePrepareRecord(t *testing.T) {
 	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3, 400)
@@ -180,8 +180,9 @@ func TestParsePrepareRecord(t *testing.T) {
 			t.Errorf("%+v, %v", p, err)
 		}
 		for i := range r.Metadata {
-			if _, err := ParsePrepareRecord(r.Saga, r.Metadata[:i]); err == nil && i != 4 && i != 4+8 { // before a lock
-				t.Errorf("%d of %d bytes are read", i, len(r.Metadata))
+			// These prefixes end just before a lock, so they are valid.
+			if _, err := ParsePrepareRecord(r.Saga, r.Metadata[:i]); err == nil && i != 4 && i != 4+8 {
+				t.Errorf("a prefix of %d of %d bytes was accepted", i, len(r.Metadata))
 			}
 		}
 		return nil
@@ -190,7 +191,7 @@ func TestParsePrepareRecord(t *testing.T) {
 	}
 }
 
-// What has ended before the first tick of a process is remembered as anything else.
+// An outcome from before the first tick is retained like any other.
 func TestOutcomeBeforeTheFirstTick(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
@@ -202,7 +203,8 @@ func TestOutcomeBeforeTheFirstTick(t *testing.T) {
 	n.did(2, "run 4", "commit 4")
 }
 
-// While one is down whose word is wanted, nobody is to wait for the keys.
+// While a participant whose vote is needed is down, the saga's keys are marked as in doubt so that commands do not wait
+// for them.
 func TestKeysAreInDoubtWhileVoterIsDown(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)

@@ -9,22 +9,22 @@ import (
 
 // Times in milliseconds.
 const (
-	// remindAfter is how long a participant waits for its coordinator before it says again
-	// what it has to say.
+	// reminderInterval is how long a participant waits for its coordinator before it repeats its response.
 	reminderInterval = 1000
-	// resolveAfter is how long a prepared participant's coordinator is out of reach before
-	// the others are asked, and again between two questions.
+	// resolveInterval is how long a prepared participant's coordinator must be unreachable before the participant polls
+	// the others. It is also the time between polls.
 	resolveInterval = 200
-	// doubtAfter is how often others are asked before nobody is to wait for the saga's keys any more, as
-	// one of them is down: about 3 seconds.
+	// pollsBeforeInDoubt is the number of polls, about 3 seconds' worth, after which commands stop waiting for the
+	// saga's keys because another participant is down.
 	pollsBeforeInDoubt = 15
-	// patience is how long a coordinator is out of reach, though not down, before one that is
-	// not prepared aborts: others wait for its keys.
+	// coordinatorTimeout is how long an unprepared participant waits for a coordinator that is unreachable but not
+	// down. It then aborts, because other calls are waiting for its keys.
 	coordinatorTimeout = 3000
-	// keptAfter is how long it is known how a saga has ended whose coordinator is gone, while everybody
-	// is there who may ask.
+	// outcomeRetention is how long the outcome of a saga whose coordinator is gone is remembered while all members are
+	// present.
 	outcomeRetention = 10 * 60 * 1000
-	// longestTick is how much of the time between two Ticks counts. If the clock shows more it was set, or this node stood still and could not be asked.
+	// maxTickGap is the most time between two Ticks that counts toward timeouts. A longer gap means that the clock
+	// jumped, or that this node was paused and could not be polled.
 	maxTickGap = 30_000
 )
 
@@ -44,10 +44,10 @@ func (s *stripe) forget(p *participant) {
 	p.recycle()
 }
 
-// finish notes how a participant has ended, which is pinned if its coordinator has not said so.
+// finish records the outcome of a participant. The caller pins it if the coordinator may not know the outcome.
 func (s *stripe) finish(n *Participants, p *participant, how state, pinned bool) {
 	p.state, p.pinned = how, pinned
-	p.lastContact = max(p.lastContact, s.now) - reminderInterval // it is told with the next Tick
+	p.lastContact = max(p.lastContact, s.now) - reminderInterval // Report the outcome on the next Tick.
 	p.ending.Store(true)
 	n.logOutcome(p, how == committed)
 	if !pinned {
@@ -55,7 +55,7 @@ func (s *stripe) finish(n *Participants, p *participant, how state, pinned bool)
 	}
 }
 
-// know notes that the coordinator knows how a participant has ended.
+// unpin records that the coordinator knows the participant's outcome, so that it can be forgotten with the given era.
 func (s *stripe) unpin(n *Participants, p *participant, era uint32) {
 	if p.pinned {
 		p.era, p.pinned = era, false
@@ -63,8 +63,8 @@ func (s *stripe) unpin(n *Participants, p *participant, era uint32) {
 	}
 }
 
-// refuse sees to it that an attempt, and none before it, is ever done here. It returns the
-// participant that is to be ended for that, if there is one.
+// refuse ensures that neither this attempt nor an earlier one will ever commit on this node. It returns the participant
+// whose branches must be ended as a result, or nil.
 func (s *stripe) refuse(n *Participants, o *engine.SagaRequest, pinned bool) (previous *participant) {
 	p := s.live[o.Saga]
 	if p != nil && !p.ended() {
@@ -80,7 +80,7 @@ func (s *stripe) refuse(n *Participants, o *engine.SagaRequest, pinned bool) (pr
 	return previous
 }
 
-// asked answers another participant of a saga whose coordinator does not answer it.
+// handleVoteRequest responds to another participant that has lost contact with the coordinator.
 func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
 	vote := engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: o.Saga, Attempt: o.Attempt, From: n.host.Self()}
 	var previous *participant
@@ -88,12 +88,12 @@ func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
 	switch p := s.find(o); {
 	case p != nil && p.attempt > o.Attempt:
 	case p != nil && p.attempt == o.Attempt && p.ended():
-		if p.state == committed { // so all were prepared, and nobody else need be asked
+		if p.state == committed { // All participants must have prepared, so no further votes are needed.
 			vote.Kind, vote.NoResponse, vote.RetainOutcome = engine.RequestCommit, true, true
 		}
 	case p != nil && p.attempt == o.Attempt && p.state == idle && p.prepared:
 		p.votedYes, vote.Kind = true, engine.RequestVoteYes
-	case p != nil && p.attempt == o.Attempt && p.confirming(): // the other one asks again
+	case p != nil && p.attempt == o.Attempt && p.confirming(): // The other participant will ask again.
 		s.mu.Unlock()
 		return
 	case p != nil && p.dispatching:
@@ -108,7 +108,7 @@ func (n *Participants) handleVoteRequest(s *stripe, o *engine.SagaRequest) {
 	n.host.SendQuery(o.From, &vote)
 }
 
-// voted takes the answer of another participant.
+// handleVote processes the vote of another participant.
 func (n *Participants) handleVote(s *stripe, o *engine.SagaRequest) {
 	s.mu.Lock()
 	p := s.live[o.Saga]
@@ -132,7 +132,7 @@ func (n *Participants) handleVote(s *stripe, o *engine.SagaRequest) {
 	}
 }
 
-// decide tells how the participants have decided, if that is known.
+// decide determines the outcome from the votes so far, and reports whether they suffice.
 func (p *participant) decide(no bool) (how engine.TaskKind, decided bool) {
 	switch {
 	case no:
@@ -145,8 +145,8 @@ func (p *participant) decide(no bool) (how engine.TaskKind, decided bool) {
 	return 0, false
 }
 
-// Tick looks after participants whose coordinators are silent. It is to be called about every
-// 100 ms, with this node's time in Unix milliseconds.
+// Tick handles participants whose coordinators are unresponsive. It must be called about every 100 ms, with this node's
+// time in Unix milliseconds.
 func (n *Participants) Tick(now int64) {
 	if n.suspended.Load() {
 		return
@@ -161,7 +161,7 @@ func (n *Participants) Tick(now int64) {
 	}
 }
 
-// silent returns the sagas that a participant has waited for, in their order.
+// overdue returns the sagas, oldest first, whose participants have not heard from their coordinators for too long.
 func (s *stripe) overdue(now int64, missing bool) (ids []engine.SagaID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +173,7 @@ func (s *stripe) overdue(now int64, missing bool) (ids []engine.SagaID) {
 		s.allPresentSince = now
 	}
 	for id, p := range s.live {
-		p.lastContact = min(p.lastContact+skipped, now) // else the clock was set back
+		p.lastContact = min(p.lastContact+skipped, now) // The minimum guards against a clock that was set back.
 		threshold := int64(resolveInterval)
 		if p.ended() && !p.pinned {
 			threshold = outcomeRetention
@@ -186,7 +186,8 @@ func (s *stripe) overdue(now int64, missing bool) (ids []engine.SagaID) {
 	return ids
 }
 
-// remind does what is due for a participant that has heard nothing for a while.
+// checkSilent handles a participant that has not heard from its coordinator for a while. It reminds the coordinator,
+// resolves the saga without it, or forgets the outcome.
 func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 	s.mu.Lock()
 	p := s.live[id]
@@ -202,13 +203,14 @@ func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 	}
 	switch {
 	case p.ended() && silence >= outcomeRetention && (gone || p.coordinatorFailed && p.pinned):
-		if p.lastContact = now; now-s.allPresentSince >= outcomeRetention { // else who is missing may ask, or who has just come back
+		// Otherwise a member that is missing or has just returned may still ask.
+		if p.lastContact = now; now-s.allPresentSince >= outcomeRetention {
 			s.forget(p)
 		}
 		if gone {
-			delete(s.eras, coordinator) // which have no next
+			delete(s.eras, coordinator) // That incarnation will start no further eras.
 		}
-	case p.votedYes && !p.ended(): // it has left the decision to the others, for good
+	case p.votedYes && !p.ended(): // It has left the decision to the participants for good.
 		n.resolve(s, p, coordinator, now)
 		return
 	case status == Up && silence >= reminderInterval:
@@ -225,19 +227,19 @@ func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 	s.mu.Unlock()
 }
 
-// says returns what the coordinator is to hear again.
+// reminder returns the response to repeat to the coordinator.
 func (p *participant) reminder() *engine.SagaResponse {
 	switch {
 	case p.ended():
 		return p.outcome()
-	case p.state == running: // its shards tell what it waits for
+	case p.state == running: // Its shards report what it is waiting for.
 		return &engine.SagaResponse{Kind: engine.ResponseWaiting, Saga: p.saga, Attempt: p.attempt}
 	}
 	return p.response.Clone()
 }
 
-// resolve ends a participant without its coordinator: it aborts, or asks the others. s.mu is
-// held, and given back.
+// resolve decides without the coordinator: an unprepared participant aborts, and a prepared one polls the others. The
+// caller must hold s.mu, which resolve releases.
 func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.IncarnationID, now int64) {
 	if !p.prepared || p.state == running {
 		s.finish(n, p, aborted, true)
@@ -252,8 +254,8 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.I
 		p.assumedYes = p.assumedYes || successor != self && status == Gone
 		return successor == self || status == Gone
 	})
-	// The participant on the coordinator's node prepared first, and aborts only if another one has said No or is lost.
-	// So its vote is known to be Yes once all others have really said Yes.
+	// The participant on the coordinator's node prepared first, and aborts only if another one has voted no or is lost.
+	// Its vote is therefore known to be yes once all others have actually voted yes.
 	if !p.assumedYes && len(p.undecided) == 1 && p.undecided[0] == coordinator && n.anyHasStatus(Down, p.undecided) {
 		p.undecided = p.undecided[:0]
 	}
@@ -264,7 +266,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.I
 	ask, o := slices.Clone(p.undecided), engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
 	var doubt []engine.Work
 	if cut := n.anyHasStatus(Partitioned, ask); !decided && (cut || n.anyHasStatus(Down, ask)) {
-		if cut { // it has been waited for already
+		if cut { // A partitioned node has already been waited for.
 			p.unansweredPolls = max(p.unansweredPolls, pollsBeforeInDoubt-1)
 		}
 		if p.unansweredPolls++; p.unansweredPolls == pollsBeforeInDoubt {
@@ -285,7 +287,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.I
 	}
 }
 
-// anyIs tells whether one of those who answer for these processes has this standing.
+// anyHasStatus reports whether the successor of any of the incarnations has the given status.
 func (n *Participants) anyHasStatus(status Status, incarnations []topology.IncarnationID) bool {
 	return slices.ContainsFunc(incarnations, func(p topology.IncarnationID) bool {
 		_, got := n.host.Successor(p)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// One that was missing for long is back, and has not asked yet, just when the other looks whether it may forget.
+// An outcome is retained when a long-missing participant has just returned but has not asked for it yet.
 func TestOutcomeIsRetainedAfterMemberReturns(t *testing.T) {
 	n := newNet(t).withLogs()
 	n.tick(1)
@@ -19,15 +19,15 @@ func TestOutcomeIsRetainedAfterMemberReturns(t *testing.T) {
 	n.status[coordinator], n.status[two], n.missing = Gone, Down, true
 	n.tick(outcomeRetention - 2*reminderInterval)
 	n.status[two], n.missing = Up, false
-	n.tick(2 * reminderInterval) // its shards are still to come
+	n.tick(2 * reminderInterval) // Its shards have not opened yet.
 	n.nodes[two].Resume()
 	n.ticks()
 	n.did(1, "run 3", "commit 3")
 	n.did(two, "commit 4")
 }
 
-// The participant on the coordinator's node counts as a yes once that is down. So it must not say no after it was prepared, while
-// the coordinator asks whether the locks are still there: the no may be lost.
+// The participant on the coordinator's node counts as a yes once that node is down. After preparing, it must therefore
+// not vote no while it is confirming its locks, because that vote could be lost.
 func TestNoRefusalWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	for _, m := range n.nodes {
@@ -37,7 +37,7 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	n.run(2, 1, 1, true, 4)
 	n.nodes[1].busyShards[3] = true
 	n.run(1, 1, 2, false)
-	n.status[2] = Unreachable // the answer is lost
+	n.status[2] = Unreachable // The response is lost.
 	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: 7, Attempt: 1, From: 2, Now: n.now})
 	n.status[1], n.status[2] = Down, Up
 	n.now += resolveInterval
@@ -45,7 +45,7 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	n.did(2, "run 4", "commit 4")
 	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1})
 	n.now += coordinatorTimeout
-	n.nodes[1].Tick(n.now) // nor does it abort by itself
+	n.nodes[1].Tick(n.now) // It does not abort on its own either.
 	n.did(1, "run 3", "run 3")
 
 	m := n.nodes[1]

@@ -11,24 +11,24 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// crowded is a host that many goroutines may use. None of its sagas is to be run again.
+// concurrentHost is a Host that is safe for concurrent use. It expects no saga to be retried.
 type concurrentHost struct{ *node }
 
 func (c concurrentHost) Do(t *engine.Task) {
 	if t.Kind == engine.TaskRetry {
-		c.net.t.Errorf("saga %d is undone, and nobody has asked for that", t.Saga)
+		c.net.t.Errorf("saga %d was rolled back unexpectedly", t.Saga)
 	}
 	completeTask(t)
 }
 
-// Log lets other goroutines run in the middle of an order.
+// Log yields to other goroutines in the middle of a request.
 func (concurrentHost) Log() *changelog.Log {
 	runtime.Gosched()
 	return nil
 }
 
-// TestOrderForgetsItsOwnLastAttempt: an order's era makes the node forget the same saga's attempt before. The memory
-// of that goes to another saga, which the order must leave alone.
+// The era of a request can make the node forget the previous attempt of the same saga. That participant's memory is
+// then reused by another saga, which the request must not touch.
 func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
 	n := New(concurrentHost{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID { return topology.IncarnationID(id / sagas) })
@@ -48,8 +48,8 @@ func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	all.Wait()
 }
 
-// TestListedIsNotUsedAgain: a participant that is forgotten by time is still on the list of its era, which
-// must not forget another saga in its place.
+// A participant that is forgotten by timeout is still listed in its era. It must not be reused, or the era would forget
+// another saga in its place.
 func TestListedParticipantIsNotReused(t *testing.T) {
 	n := newNet(t)
 	at := n.nodes[1]

@@ -1,15 +1,17 @@
-// Package placement decides which member should own which shard. Plan is a pure function from members and shards
-// to the moves that are worth making. The order of its arguments does not matter.
+// Package placement decides which member should be the primary of each shard, and which members should be its replicas.
+// Plan is a pure function from members and shards to the moves that are worth making. Its result does not depend on the
+// order of the members.
 //
-// Its aims are, the most important first:
+// Its goals, in order of priority, are:
 //
-//  1. A member that leaves or is gone has no shards.
-//  2. The numbers of shards of the members that are up differ by one at most.
-//  3. There are as few moves as possible: a new member gets its share, and no other shard moves.
-//  4. If the division leaves a remainder, those shards are spread over zones in proportion to their members.
-//  5. If loads still differ by more than LoadSlack, and by enough to be worth a move, members exchange shards, which
-//     keeps the numbers even.
-//  6. If a member runs many more commands than another, they exchange shards too (Relief), unless that spoils aim 5.
+//  1. A member that is leaving or has been removed has no shards.
+//  2. The shard counts of the members that are up differ by at most one.
+//  3. There are as few moves as possible. A new member receives its share, and no other shard moves.
+//  4. If the shards do not divide evenly, the remainder is spread across zones in proportion to their sizes.
+//  5. If loads still differ by more than LoadSlack allows, and by enough to justify a move, members swap shards, which
+//     keeps the counts even.
+//  6. If one member handles many more commands than another, they also swap shards (see PlanOpsBalance), unless that
+//     would violate goal 5.
 //
-// A member that is down keeps its shards, as it has the only copy of their data.
+// A member that is down keeps its shards, because their data cannot be moved without it.
 package placement

@@ -5,16 +5,17 @@ import (
 	"slices"
 )
 
-// Limits of the search for an exchange.
+// Limits on the search for a swap.
 const (
-	maxBusy       = 4 // nodes for which one is looked for
-	maxCandidates = 8 // shards of each node that are considered
-	maxTries      = 8 // exchanges that are checked against Plan
+	maxBusy       = 4 // busiest nodes to consider
+	maxCandidates = 8 // shards to consider on each node
+	maxTries      = 8 // swaps to check against Plan
 )
 
-// Relief returns an exchange of two shards that takes commands from a busy member and gives them to the idlest one, or nil
-// if none helps. It is meant for a cluster in which Plan with leastLoad finds no moves, and keeps it so: otherwise the two
-// would undo each other's moves for ever. leastWork is by how many commands a second the members must differ at least.
+// PlanOpsBalance returns a swap of two shards that shifts traffic from a busy member to the idlest one, or nil if no
+// swap helps. It is meant for a cluster in which Plan, given minLoadDiff, finds no moves, and it preserves that
+// property, because the two would otherwise undo each other's moves forever. minOpsDiff is the difference in commands
+// per second that is always tolerated.
 func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
 	p := newPlanner(shards, members)
 	if p.assignCurrent(members); len(p.nodes) < 2 {
@@ -44,13 +45,13 @@ func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff in
 	return nil
 }
 
-// swap is an exchange of two shards, and by how much the work of their nodes differs after it.
+// swap is an exchange of two shards. gap is the resulting difference between the two nodes' command rates.
 type swap struct {
 	give, take int
 	gap        int64
 }
 
-// swaps returns exchanges that lower the difference in work by gain at least, the best first.
+// candidateSwaps returns swaps that reduce the difference in command rates by at least gain, best first.
 func (p *planner) candidateSwaps(busy, idle *node, gain int64) (all []swap) {
 	byOps := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
 	gives, takes := p.byLoad(busy), p.byLoad(idle)

@@ -7,7 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestReliefEnds: moves for size and moves for work never undo each other, and the busiest member never gets busier.
+// TestOpsBalanceTerminates verifies that moves for size and moves for traffic never undo each other, and that the
+// highest command rate never increases.
 func TestOpsBalanceTerminates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members, shards := make([]Member, rapid.IntRange(1, 5).Draw(t, "members")), make([]Shard, 16)
@@ -35,7 +36,7 @@ func TestOpsBalanceTerminates(t *testing.T) {
 		}
 		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round, before = round+1, busiest() {
 			if undone := Plan(shards, members, 64); len(undone) > 0 || busiest() > before || round > 100 {
-				t.Fatalf("round %d: the busiest has %d after %d, and Plan wants %v", round, busiest(), before, undone)
+				t.Fatalf("round %d: the highest rate is %d, was %d, and Plan returns %v", round, busiest(), before, undone)
 			}
 		}
 	})

@@ -7,46 +7,46 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// LoadSlack: the loads of two members may differ by 1/LoadSlack of the mean before shards are moved for it. Load
-// changes all the time, and a move costs more than a small difference.
+// LoadSlack sets the tolerated imbalance: two members' loads may differ by 1/LoadSlack of the mean before shards are
+// moved. Load changes constantly, and a move costs more than a small difference does.
 const LoadSlack = 4
 
-// maxLoad bounds a shard's load, so that sums over all shards cannot overflow.
+// maxLoad caps a shard's load, so that sums over all shards cannot overflow.
 const maxLoad = 1 << 48
 
-// Member is a member of the cluster, with what Plan needs to know of it.
+// Member is the information that Plan needs about a cluster member.
 type Member struct {
 	Number topology.MemberNumber
 	Zone   string
 	State  topology.State
 }
 
-// Shard describes a shard. One that is moving counts as its target's.
+// Shard is the information that Plan needs about a shard. A moving shard should be attributed to its target.
 type Shard struct {
-	Primary topology.MemberNumber // no member's number: nobody has it
-	// Load is its size, in any unit. 0: not known.
+	Primary topology.MemberNumber // the shard is unassigned if no member has this number
+	// Load is the shard's size in any unit, or 0 if it is unknown.
 	Load int64
-	// Work is how many commands it runs in a second.
+	// OpsPerSec is the shard's command rate.
 	OpsPerSec int64
-	// Pinned: it is moving already, and must not be moved again.
+	// Pinned prevents the shard from being moved, for example because it is already moving.
 	Pinned bool
 }
 
-// Reason tells why a shard is moved.
+// Reason is why a shard is moved.
 type Reason uint8
 
-// The reasons, the most pressing first.
+// Reasons for a move, most urgent first.
 const (
-	Orphan   Reason = iota // nobody has it
-	Evacuate               // its owner is leaving
-	Even                   // its owner has too many
-	Load                   // its owner has too much data
-	Busy                   // its owner runs too many commands
+	Orphan   Reason = iota // the shard has no primary
+	Evacuate               // its primary is leaving
+	Even                   // its primary has too many shards
+	Load                   // its primary has too much data
+	Busy                   // its primary handles too many commands
 )
 
 var reasonNames = [...]string{"orphan", "evacuate", "even", "load", "busy"}
 
-// String returns the reason's name, which programs see. It is empty for a reason of a later version.
+// String returns the reason's machine-readable name, or "" for a reason that this version does not know.
 func (r Reason) String() string {
 	if int(r) >= len(reasonNames) {
 		return ""
@@ -54,20 +54,20 @@ func (r Reason) String() string {
 	return reasonNames[r]
 }
 
-// Move gives a shard to another member.
+// Move transfers a shard from one member to another.
 type Move struct {
 	Shard    int
 	From, To topology.MemberNumber
 	Reason   Reason
 }
 
-// node is a member that may be given shards.
+// node is a member that can receive shards.
 type node struct {
 	Member
 	zone      *zone
 	shards    []int
 	load      int64
-	opsPerSec int64 // only Relief counts it
+	opsPerSec int64 // used only by PlanOpsBalance
 	quota     int
 }
 
@@ -77,14 +77,14 @@ func (n *node) deficit() int { return n.quota - len(n.shards) }
 
 type planner struct {
 	shards []Shard
-	nodes  []*node // in the order of numbers
+	nodes  []*node // sorted by number
 	moves  []Move
-	moved  map[int]int // shard → where in moves
+	moved  map[int]int // maps a shard to its index in moves
 }
 
-// Plan returns the moves that are due, the most pressing first. Two moves in a row for Load may be an exchange. There
-// are none if no member is up. least is by how much the loads of two members must differ at least for a move, in the
-// unit of the shards' loads.
+// Plan returns the moves to make, most urgent first. Two consecutive Load moves may form a swap. There are no moves if
+// no member is up. minDiff is the difference between two members' loads that is always tolerated, in the same unit as
+// Shard.Load.
 func Plan(shards []Shard, members []Member, minDiff int64) []Move {
 	p := newPlanner(shards, members)
 	if len(p.nodes) == 0 {
@@ -112,7 +112,7 @@ func newPlanner(shards []Shard, members []Member) *planner {
 	return p
 }
 
-// admit makes the nodes.
+// addNodes creates a node for each member that is up.
 func (p *planner) addNodes(members []Member) {
 	zones := map[string]*zone{}
 	for _, m := range members {
@@ -130,8 +130,8 @@ func (p *planner) addNodes(members []Member) {
 	slices.SortFunc(p.nodes, func(a, b *node) int { return cmp.Compare(a.Number, b.Number) })
 }
 
-// settle gives nodes the shards that they own. It returns the shards that need an owner, those with the highest load
-// first, so that the others fill the gaps.
+// assignCurrent gives each node the shards that it already has. It returns the shards that need a new primary, heaviest
+// first, so that the lighter ones can fill the gaps.
 func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
 	states := map[topology.MemberNumber]topology.State{}
 	for _, m := range members {
@@ -172,8 +172,8 @@ func (n *node) drop(shard int, load int64) {
 	n.load -= load
 }
 
-// share sets the nodes' quotas. If the division leaves a remainder, nodes that already have more shards get it, so that
-// nothing moves for it; among equals, those in the zone that has the smallest part of it for its members.
+// setQuotas sets the number of shards that each node should have. Any remainder goes first to nodes that already have
+// extra shards, which avoids moves, and then to the zone with the fewest extras for its size.
 func (p *planner) setQuotas(unassigned int) {
 	total := unassigned
 	for _, n := range p.nodes {
@@ -195,7 +195,7 @@ func (p *planner) setQuotas(unassigned int) {
 	}
 }
 
-// before orders nodes for one shard beyond each.
+// precedes reports whether n should receive an extra shard before o does. each is the base quota.
 func (n *node) precedes(o *node, each int) bool {
 	if a, b := len(n.shards) > each, len(o.shards) > each; a != b {
 		return a
@@ -209,8 +209,7 @@ func (n *node) precedes(o *node, each int) bool {
 	return n.load < o.load
 }
 
-// house gives a shard that needs an owner to the node with the lowest load among
-// those below their quota.
+// place assigns an unassigned shard to the least loaded node that is below its quota.
 func (p *planner) place(m Move) {
 	var best *node
 	for _, n := range p.nodes {
@@ -223,7 +222,7 @@ func (p *planner) place(m Move) {
 	best.add(m.Shard, p.shards[m.Shard].Load)
 }
 
-// record adds a move. It replaces an earlier one of the same shard.
+// record adds a move, or redirects an earlier move of the same shard.
 func (p *planner) record(m Move) {
 	if i, ok := p.moved[m.Shard]; ok {
 		p.moves[i].To = m.To
@@ -240,8 +239,8 @@ func (p *planner) move(shard int, from, to *node, reason Reason) {
 	p.record(Move{Shard: shard, From: from.Number, To: to.Number, Reason: reason})
 }
 
-// even moves shards from nodes above their quota to nodes below it, each time the shard whose load suits the taker
-// best.
+// balanceCounts moves shards from nodes above their quota to nodes below it, each time choosing the shard whose load
+// best suits the recipient.
 func (p *planner) balanceCounts() {
 	mean := p.totalLoad() / int64(len(p.nodes))
 	for {
@@ -261,7 +260,7 @@ func (p *planner) balanceCounts() {
 	}
 }
 
-// needier compares deficits, or surpluses if sign is -1; among equals the load.
+// moreImbalanced reports whether n has a larger deficit than o, or a larger surplus if sign is -1. Load breaks ties.
 func (n *node) moreImbalanced(o *node, sign int) bool {
 	if a, b := sign*n.deficit(), sign*o.deficit(); a != b {
 		return a > b
@@ -276,12 +275,12 @@ func (p *planner) totalLoad() (load int64) {
 	return load
 }
 
-// free tells whether n has a shard that may be moved.
+// hasMovableShard reports whether n has a shard that is not pinned.
 func (p *planner) hasMovableShard(n *node) bool {
 	return slices.ContainsFunc(n.shards, func(i int) bool { return !p.shards[i].Pinned })
 }
 
-// nearest returns n's shard with the load nearest to this one; among equals the first.
+// nearestShard returns n's movable shard whose load is closest to load. The lowest shard number wins ties.
 func (p *planner) nearestShard(n *node, load int64) int {
 	best := -1
 	for _, i := range n.shards {

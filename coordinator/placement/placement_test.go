@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// apply carries moves out.
+// apply returns the shards after the moves.
 func apply(shards []Shard, moves []Move) []Shard {
 	shards = slices.Clone(shards)
 	for _, m := range moves {
@@ -36,7 +36,7 @@ func loads(shards []Shard) map[topology.MemberNumber]int64 {
 	return c
 }
 
-// spread returns max-min over the members that are up.
+// spread returns the difference between the largest and smallest value among the members that are up.
 func spread[N int | int64](of map[topology.MemberNumber]N, members []Member) N {
 	var all []N
 	for _, m := range members {
@@ -81,21 +81,21 @@ func TestPlan(t *testing.T) {
 	}{
 		{"nobody", shardsOn(1, 1), nil, ""},
 		{"alone", shardsOn(1, 1, 1), up(""), ""},
-		{"nobody is up", shardsOn(1, 1), state(up(""), 1, topology.Down), ""},
+		{"no member is up", shardsOn(1, 1), state(up(""), 1, topology.Down), ""},
 		{"second", shardsOn(1, 1, 1, 1), up("", ""), "0:1>2 even, 1:1>2 even"},
 		{"third", shardsOn(1, 1, 2, 2), up("", "", ""), "2:2>3 even"},
 		{"already even", shardsOn(1, 2, 2, 3), up("", "", ""), ""},
 		{"leaving", shardsOn(1, 2, 2, 3), state(up("", "", ""), 2, topology.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
-		{"down keeps", shardsOn(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
-		{"orphans before others", shardsOn(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
-		{"pinned stays", pinned(shardsOn(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
-		{"pinned at who leaves", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
-		{"heavy first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
-		{"the one that suits", weighed(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
+		{"down member keeps its shards", shardsOn(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
+		{"orphans move first", shardsOn(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
+		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
+		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
+		{"heaviest first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
+		{"best-fitting shard", weighed(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
 		{"exchange", weighed(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 load, 2:2>1 load"},
-		{"the extra one", weighed(shardsOn(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 load"},
-		{"slight slope", weighed(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
-		{"one giant", weighed(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
+		{"extra shard moves alone", weighed(shardsOn(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 load"},
+		{"small imbalance", weighed(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
+		{"one huge shard", weighed(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
 		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"), "0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
 	} {
 		var got []string
@@ -103,12 +103,12 @@ func TestPlan(t *testing.T) {
 			got = append(got, fmt.Sprintf("%d:%d>%d %s", m.Shard, m.From, m.To, m.Reason))
 		}
 		if s := strings.Join(got, ", "); s != c.want {
-			t.Errorf("%s: %s\nwant %s", c.name, s, c.want)
+			t.Errorf("%s: got %s\nwant %s", c.name, s, c.want)
 		}
 	}
 }
 
-// cluster draws members and shards that they own somehow.
+// cluster generates random members, and shards with random primaries.
 func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	n := rapid.IntRange(1, 12).Draw(t, "members")
 	members := make([]Member, n)
@@ -129,7 +129,7 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	return shards, members
 }
 
-// slope draws by how much loads may differ.
+// drawMinDiff generates a tolerated difference in load.
 func drawMinDiff(t *rapid.T) int64 {
 	return rapid.SampledFrom([]int64{0, 0, 1, 100, 1000, 20_000}).Draw(t, "least")
 }
@@ -154,7 +154,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 		moves := Plan(shards, members, minDiff)
 		if !someUp(members) {
 			if moves != nil {
-				t.Fatalf("moves to nobody: %v", moves)
+				t.Fatalf("moves although no member is up: %v", moves)
 			}
 			return
 		}
@@ -164,32 +164,32 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 			shuffled[i], shuffled[j] = shuffled[j], shuffled[i]
 		})
 		if again := Plan(shards, shuffled, minDiff); !slices.Equal(again, moves) {
-			t.Fatalf("%v, in another order %v", moves, again)
+			t.Fatalf("got %v, but %v with the members shuffled", moves, again)
 		}
 		seen := map[int]bool{}
 		for _, m := range moves {
 			if seen[m.Shard] || shards[m.Shard].Primary != m.From || m.From == m.To {
-				t.Fatalf("bad move %v of %v", m, moves)
+				t.Fatalf("invalid move %v in %v", m, moves)
 			}
 			seen[m.Shard] = true
 			if to, ok := stateOf(members, m.To); !ok || to != topology.Up {
-				t.Fatalf("%v is to who is not up", m)
+				t.Fatalf("%v targets a member that is not up", m)
 			}
 			if from, ok := stateOf(members, m.From); ok && from == topology.Down {
-				t.Fatalf("%v is from who is down", m)
+				t.Fatalf("%v moves a shard from a member that is down", m)
 			}
 		}
 		after := apply(shards, moves)
 		if d := spread(counts(after), members); d > 1 {
-			t.Fatalf("%d apart: %v", d, counts(after))
+			t.Fatalf("shard counts differ by %d: %v", d, counts(after))
 		}
 		for i, s := range after {
 			if state, ok := stateOf(members, s.Primary); !ok || state == topology.Leaving {
-				t.Fatalf("shard %d is left with %d", i, s.Primary)
+				t.Fatalf("shard %d remains on member %d", i, s.Primary)
 			}
 		}
 		if more := Plan(after, members, minDiff); len(more) > 0 {
-			t.Fatalf("after the plan there is more to do: %v", more)
+			t.Fatalf("a second plan found more moves: %v", more)
 		}
 	})
 }
@@ -213,7 +213,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		joined := append(slices.Clone(members), Member{Number: 2, Zone: rapid.SampledFrom([]string{"a", "b", "z"}).Draw(t, "new zone")})
 		share := (len(shards) + len(joined) - 1) / len(joined)
 		if moves := Plan(shards, joined, 0); due(moves) > share {
-			t.Fatalf("a join moves %v, its share is %d", moves, share)
+			t.Fatalf("a join causes moves %v, but its share is %d", moves, share)
 		}
 
 		if len(members) == 1 {
@@ -223,13 +223,13 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		leaver := rapid.IntRange(0, len(left)-1).Draw(t, "leaver")
 		left[leaver].State = topology.Leaving
 		if moves, had := Plan(shards, left, 0), counts(shards)[left[leaver].Number]; due(moves) != had {
-			t.Fatalf("a leave moves %v, it had %d", moves, had)
+			t.Fatalf("a leave causes moves %v, but the member had %d shards", moves, had)
 		}
 	})
 }
 
-// TestZonesShareInProportion: with nothing placed yet, each zone gets what its
-// members are of all members, give or take one.
+// TestZonesShareInProportion verifies that, starting with no assignments, each zone receives shards in proportion to
+// its number of members.
 func TestZonesShareInProportion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		_, members := cluster(t, false)
@@ -245,9 +245,9 @@ func TestZonesShareInProportion(t *testing.T) {
 			has[members[(n-1)/2].Zone] += c
 		}
 		for z, n := range size {
-			// |has - shards*n/members| < 2, as one is what rounding may cost twice.
+			// Require |has - shards*n/members| < 2, because rounding can occur twice.
 			if d := has[z]*len(members) - len(shards)*n; d >= 2*len(members) || -d >= 2*len(members) {
-				t.Fatalf("zone %s of %d in %d has %d of %d", z, n, len(members), has[z], len(shards))
+				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards", z, n, len(members), has[z], len(shards))
 			}
 		}
 	})
@@ -277,23 +277,23 @@ func TestLoadIsBalanced(t *testing.T) {
 		slack := max(minDiff, total/int64(len(members))/LoadSlack)
 		with, without := spread(loads(placed), members), spread(loads(unweighed), members)
 		if with > max(without, heaviest)+slack {
-			t.Fatalf("loads are %d apart, %d without regard to them, the heaviest is %d", with, without, heaviest)
+			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d", with, without, heaviest)
 		}
 	})
 }
 
-// TestSmallSlopeIsLeft: however much it is of the mean, a difference no greater than
-// the least that counts moves nothing.
+// TestSmallImbalanceIsTolerated verifies that a difference of at most minDiff causes no moves, however large it is
+// relative to the mean.
 func TestSmallImbalanceIsTolerated(t *testing.T) {
 	shards := shardsOn(1, 1, 2, 2)
 	for i, load := range []int64{9, 9, 1, 1} {
 		shards[i].Load = load
 	}
 	if moves := Plan(shards, up("", ""), 15); len(moves) != 2 || moves[0].Reason != Load {
-		t.Fatalf("loads are 16 apart, 15 may be: %v", moves)
+		t.Fatalf("loads differ by 16 with minDiff 15: %v", moves)
 	}
 	if moves := Plan(shards, up("", ""), 16); moves != nil {
-		t.Fatalf("loads are 16 apart, as may be: %v", moves)
+		t.Fatalf("loads differ by 16 with minDiff 16: %v", moves)
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
@@ -302,12 +302,12 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 		}
 		shards = apply(shards, Plan(shards, members, 0))
 		for i := range shards {
-			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load now"))
+			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "new load"))
 		}
 		minDiff := drawMinDiff(t)
 		apart, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
 		if apart <= minDiff && len(moves) > 0 {
-			t.Fatalf("loads are %d apart, %d may be: %v", apart, minDiff, moves)
+			t.Fatalf("loads differ by %d with minDiff %d: %v", apart, minDiff, moves)
 		}
 	})
 }
@@ -318,6 +318,6 @@ func TestHugeLoadsDoNotOverflow(t *testing.T) {
 		shards[i].Load = 1<<63 - 1 - int64(i)
 	}
 	if d := spread(counts(apply(shards, Plan(shards, up("", ""), 0))), up("", "")); d != 0 {
-		t.Errorf("%d apart", d)
+		t.Errorf("shard counts differ by %d", d)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Partners returns the members that are to have copies of the log of a member's process, count of them or as many as there
-// are that are up, or rest. They are the next ones in a ring of all members, so that each has about as many copies of others. Those in
-// other zones come first, if possible each in its own. Witnesses have no part in that.
+// Replicas returns up to count members that should replicate the log of member self. It picks the next members in a
+// ring of all members, so that each hosts about the same number of replicas, and prefers zones that have not been used
+// yet. Only members that are up or in a graceful restart are chosen, and never witnesses.
 func Replicas(members []topology.Member, self topology.MemberNumber, count int) (replicas []topology.MemberNumber) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m topology.Member) bool { return m.Witness }))
 	at := slices.IndexFunc(order, func(m *topology.Member) bool { return m.Number == self })
@@ -32,11 +32,12 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 	return replicas
 }
 
-// Dispensable tells whether this node is to drop a partner now that Partners does not name any more. ready tells that those whom it
-// names have everything.
+// CanDropReplica reports whether the local node may now drop a replica that Replicas no longer selects. ready means
+// that all selected replicas are fully synced.
 //
-// With three copies or more, two partners of each member must be such that one has the other's log too: then the first can take over, and die
-// at once. So a partner stays until the ring has such a pair for all who rely on it.
+// With a replication factor of three or more, each member needs two replicas of which one also replicates the other, so
+// that the data survives if the promoted replica fails immediately. An old replica is therefore kept until every member
+// that relies on it has such a pair among its selected replicas.
 func CanDropReplica(d *topology.Topology, replica *topology.Member, ready bool) bool {
 	me := d.LocalMember()
 	switch {
@@ -53,7 +54,8 @@ func CanDropReplica(d *topology.Topology, replica *topology.Member, ready bool) 
 	})
 }
 
-// inTheWay returns the copy that must make room for a partner of m, as the catalog counts no further one; 0: none must.
+// replicaToEvict returns the old replica that must make way for a selected one because m's in-sync set is full, or 0 if
+// there is none.
 func replicaToEvict(d *topology.Topology, m *topology.Member) topology.MemberNumber {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	if slices.Contains(m.InSync[:], topology.Replica{}) || !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
@@ -67,7 +69,8 @@ func replicaToEvict(d *topology.Topology, m *topology.Member) topology.MemberNum
 	return 0
 }
 
-// paired tells whether m has two partners of the ring in sync, of which one is that for the other too, or is to have fewer.
+// hasChainedReplicas reports whether m has two selected, in-sync replicas of which one is also a selected, in-sync
+// replica of the other. It also returns true if m should have fewer than two replicas.
 func hasChainedReplicas(d *topology.Topology, m *topology.Member) bool {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	for _, n := range wanted {
@@ -82,7 +85,7 @@ func hasChainedReplicas(d *topology.Topology, m *topology.Member) bool {
 	return len(wanted) < 2
 }
 
-// ring returns the members in the order of numbers, but with those of each zone spread evenly over the whole.
+// ring returns the members in order of number, interleaved so that each zone is spread evenly around the ring.
 func ring(members []topology.Member) []*topology.Member {
 	zones := map[string]int{}
 	for _, m := range members {
@@ -90,7 +93,7 @@ func ring(members []topology.Member) []*topology.Member {
 	}
 	type place struct {
 		*topology.Member
-		at float64 // from 0 to 1
+		at float64 // position on the ring, from 0 to 1
 	}
 	places, seen := make([]place, len(members)), map[string]int{}
 	for i := range members {

@@ -9,7 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// some returns members: a letter for the zone of each, a capital one if it is down, '-' behind it if it leaves.
+// parseMembers returns one member per letter, which names its zone. A capital letter means that the member is down, and
+// a following '-' that it is leaving.
 func parseMembers(zones string) (members []topology.Member) {
 	for _, z := range zones {
 		if z == '-' {
@@ -29,7 +30,7 @@ func TestReplicas(t *testing.T) {
 	for _, c := range []struct {
 		members string
 		copies  int
-		want    string // of each member
+		want    string // the replicas of each member
 	}{
 		{"a", 1, "[[]]"},
 		{"ab", 0, "[[] []]"},
@@ -41,7 +42,7 @@ func TestReplicas(t *testing.T) {
 		{"aa-a", 1, "[[3] [3] [1]]"},
 		{"aabb", 1, "[[3] [4] [2] [1]]"}, // the ring is 1 3 2 4
 		{"abc", 1, "[[2] [3] [1]]"},
-		{"aaab", 1, "[[4] [4] [4] [3]]"}, // the other zone, whatever it has to bear
+		{"aaab", 1, "[[4] [4] [4] [3]]"}, // The other zone is preferred, however many replicas it then hosts.
 		{"aaab", 2, "[[4 2] [4 3] [4 1] [3 1]]"},
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
@@ -51,16 +52,17 @@ func TestReplicas(t *testing.T) {
 			got = append(got, Replicas(members, members[i].Number, c.copies))
 		}
 		if fmt.Sprint(got) != c.want {
-			t.Errorf("%s, %d: %v, want %s", c.members, c.copies, got, c.want)
+			t.Errorf("%s, %d replicas: got %v, want %s", c.members, c.copies, got, c.want)
 		}
 	}
 	if got := Replicas(parseMembers("ab"), 9, 1); got != nil {
-		t.Errorf("a stranger has partners: %v", got)
+		t.Errorf("a non-member has replicas: %v", got)
 	}
 }
 
-// TestPartnersAreSpread: there are as many as there can be, in as many zones as possible. If all zones are equal everybody has
-// as many copies as others have of it. One more member of a single zone changes the partners of few.
+// TestReplicasAreSpread verifies that each member gets as many replicas as possible, in as many zones as possible. With
+// equal zones, every member must host the same number. Adding a member to a single zone must change only a few members'
+// replicas.
 func TestReplicasAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
@@ -79,12 +81,12 @@ func TestReplicasAreSpread(t *testing.T) {
 			}
 			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
 			if len(unique) != min(replicaCount, len(members)-1) || slices.Contains(unique, members[i].Number) || len(seen) != min(zones, replicaCount+1) {
-				t.Fatalf("%s: partners of %d are %v", text, i+1, replicas)
+				t.Fatalf("%s: the replicas of member %d are %v", text, i+1, replicas)
 			}
 		}
 		for n, count := range has {
 			if count != min(replicaCount, len(members)-1) {
-				t.Fatalf("%s: member %d has %d copies: %v", text, n, count, has)
+				t.Fatalf("%s: member %d hosts %d replicas: %v", text, n, count, has)
 			}
 		}
 		if zones > 1 {
@@ -97,7 +99,7 @@ func TestReplicasAreSpread(t *testing.T) {
 			}
 		}
 		if changed > replicaCount {
-			t.Fatalf("%s: one more member changes the partners of %d", text, changed)
+			t.Fatalf("%s: adding a member changed the replicas of %d members", text, changed)
 		}
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// exchange levels the load between nodes by exchanges of shards, which keep their numbers. Each exchange lowers the
-// sum of the squares of loads, so it ends. The bound keeps a plan from taking too long.
+// balanceSizes evens out the nodes' loads by swapping shards, which keeps their shard counts even. It terminates
+// because each swap reduces the sum of the squared loads. The loop bound only limits the planning time.
 func (p *planner) balanceSizes(minDiff int64) {
 	slack := max(minDiff, p.totalLoad()/int64(len(p.nodes))/LoadSlack)
 	for range p.shards {
@@ -16,7 +16,7 @@ func (p *planner) balanceSizes(minDiff int64) {
 	}
 }
 
-// relieve makes one exchange, for the node with the highest load for which there is one.
+// swapOnce makes one swap for the most heavily loaded node that has a useful one, and reports whether it found any.
 func (p *planner) swapOnce(slack int64) bool {
 	order := slices.Clone(p.nodes)
 	slices.SortFunc(order, func(a, b *node) int {
@@ -39,8 +39,9 @@ func (p *planner) swapOnce(slack int64) bool {
 	return false
 }
 
-// pair finds the shard that hi gives to lo, and the one that it takes in return, so that their loads become as equal
-// as possible. The difference must fall by gain at least. If hi has one shard more it takes none: take is -1.
+// bestSwap finds the shard that hi should give to lo, and the one that it should take in return, to bring their loads
+// as close together as possible. The swap must shift a load of at least gain. If hi has one more shard than lo, it may
+// take nothing in return, in which case take is -1.
 func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 	takes := p.byLoad(lo)
 	oneWay := len(hi.shards) == len(lo.shards)+1
@@ -66,7 +67,7 @@ func (p *planner) bestSwap(hi, lo *node, gain int64) (give, take int, ok bool) {
 	return give, take, ok
 }
 
-// byLoad returns n's shards that may be moved, the lightest first.
+// byLoad returns n's movable shards, lightest first.
 func (p *planner) byLoad(n *node) []int {
 	free := slices.DeleteFunc(slices.Clone(n.shards), func(i int) bool { return p.shards[i].Pinned })
 	slices.SortFunc(free, func(a, b int) int {

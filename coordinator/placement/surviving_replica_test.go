@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// TestHeirsHaveHolders: with three copies, one partner of each member has the other as its own partner, however the members are spread
-// over zones. Else the copies would not outlive two failures in a row.
+// TestReplicasAreChained verifies that with a replication factor of three, one replica of each member replicates to the
+// other, for any distribution of members across zones. The data could not survive two consecutive failovers otherwise.
 func TestReplicasAreChained(t *testing.T) {
-	const zones, most = 5, 5 // members in each
+	const zones, most = 5, 5 // up to 5 members in each of 5 zones
 	layouts := 1
 	for range zones {
 		layouts *= most + 1
@@ -29,16 +29,16 @@ func TestReplicasAreChained(t *testing.T) {
 		for _, m := range members {
 			p := Replicas(members, m.Number, 2)
 			if len(p) == 2 && !slices.Contains(Replicas(members, p[0], 2), p[1]) && !slices.Contains(Replicas(members, p[1], 2), p[0]) {
-				t.Fatalf("zones of %v: member %d has the partners %v, and neither has the other", sizes, m.Number, p)
+				t.Fatalf("zone sizes %v: member %d has replicas %v, and neither replicates to the other", sizes, m.Number, p)
 			}
 		}
 	}
 }
 
-// changing is a cluster whose members add and drop copies as their shells do.
+// ringSim is a cluster whose members add and drop replicas as the real replication layer does.
 type ringSim struct{ topology.Topology }
 
-// step makes a member add a partner, or drop one, and tells whether it has.
+// step makes a member add or drop one replica, and reports whether it did.
 func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	c.Self = self
 	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
@@ -55,7 +55,7 @@ func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	return true
 }
 
-// settle makes steps in a random order until there are none, and calls check after each.
+// settle takes steps in random order until none is possible, and calls check after each.
 func (c *ringSim) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
 	for more := true; more; {
@@ -64,7 +64,7 @@ func (c *ringSim) settle(random *rand.Rand, check func()) {
 	}
 }
 
-// hasHolder tells whether one copy of m has a copy at another one.
+// hasChain reports whether one of m's replicas replicates to another.
 func (c *ringSim) hasChain(m *topology.Member) bool {
 	return slices.ContainsFunc(c.Members, func(first topology.Member) bool {
 		return m.HasInSyncReplica(&first) && slices.ContainsFunc(c.Members, func(second topology.Member) bool {
@@ -73,8 +73,9 @@ func (c *ringSim) hasChain(m *topology.Member) bool {
 	})
 }
 
-// TestRingTakesMembersIn: while members come into the ring each of the others has an heir with a holder, in whichever order
-// copies are filled. In the end all have their partners and no others, also where the catalog counts no further copy.
+// TestRingKeepsChainsWhileMemberJoins verifies that every other member keeps a chained pair of replicas while a member
+// enters the ring, in any order of full syncs. In the end each member must have exactly its selected replicas, even if
+// its in-sync set was full.
 func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -90,14 +91,14 @@ func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
 		c.settle(random, func() {
 			for _, m := range c.Members {
 				if m.Number != joiner && !c.hasChain(&m) {
-					t.Fatalf("seed %d: member %d has the copies %v, and none has a holder", seed, m.Number, m.InSync)
+					t.Fatalf("seed %d: member %d has replicas %v, and none replicates to another", seed, m.Number, m.InSync)
 				}
 			}
 		})
 		for _, m := range c.Members {
 			wanted := Replicas(c.Members, m.Number, c.ReplicationFactor-1)
 			if slices.ContainsFunc(c.Members, func(o topology.Member) bool { return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number) }) {
-				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.InSync, wanted)
+				t.Fatalf("seed %d: member %d ended with replicas %v, want %v", seed, m.Number, m.InSync, wanted)
 			}
 		}
 	}

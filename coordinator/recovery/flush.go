@@ -10,16 +10,17 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Durable tells where changes survive a loss of power.
+// Durability describes where changes would survive a power loss.
 type Durability struct {
-	Primaries bool // on the disks of all shards' owners
-	Replicas  int  // on those of so many other nodes at least
+	Primaries bool // They are on the disks of all primaries.
+	Replicas  int  // They are on the disks of at least this many replicas.
 }
 
-// flushFor bounds a Flush.
+// flushTimeout limits the duration of a Flush.
 const flushTimeout = 3 * maxAge
 
-// Flush makes all changes durable that were made before the call, on all nodes that have a disk.
+// Flush makes all changes from before the call durable on every node that has a disk, and reports the durability that
+// was achieved.
 func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
@@ -50,17 +51,18 @@ func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, er
 	return durability, nil
 }
 
-// Flusher runs one Flush at a time, for any number of clients. Set Flush before it is used.
+// Flusher shares flushes among any number of clients, running one at a time. Its Flush field must be set before use.
 type Flusher struct {
 	Flush func() Durability
 
 	mu                sync.Mutex
-	started, finished uint64 // numbers of flushes
+	started, finished uint64 // flush counters
 	last              Durability
 }
 
-// Watch returns a function which tells how durable the changes from before this call are known to be, and whether that is as
-// much as wanted. If not it sees to another flush. It never waits. One goroutine at a time may call it.
+// Watch returns a function that reports the known durability of the changes made before Watch was called, and whether
+// that satisfies wanted. If it does not, the function arranges another flush. The function never blocks and must not be
+// called concurrently.
 func (f *Flusher) Watch(wanted Durability) func() (durability Durability, enough bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

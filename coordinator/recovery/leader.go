@@ -14,45 +14,48 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Catalog keeps the last mark.
+// Catalog stores the latest recovery point.
 type Catalog interface {
-	// Last is catalog.LastMark, by this node's replica.
+	// LastPoint returns the latest recovery point in this node's copy of the catalog.
 	LastPoint() catalog.RecoveryPoint
-	// Set carries out a catalog.NewMark.
+	// SetPoint commits a new recovery point to the catalog.
 	SetPoint(ctx context.Context, next catalog.RecoveryPoint) error
 }
 
-// Cluster is what the leader makes marks with.
+// Cluster gives the leader access to the catalog and to the other nodes.
 type Cluster interface {
 	Catalog
-	// Led returns the directory if this node leads the catalog, else nil.
+	// LeaderTopology returns the topology if this node leads the catalog, and nil otherwise.
 	LeaderTopology() *topology.Topology
-	// Ask calls Node.Answer at a member.
+	// Send calls Node.Handle on a member.
 	Send(ctx context.Context, to *topology.Member, r Request) (Response, error)
 }
 
 const (
-	// every is the time between two marks, and again that to the next attempt if one has failed or a node waits.
+	// pointInterval is the time between recovery points. The shorter retryInterval applies after a failed attempt or
+	// while a node is waiting for one.
 	pointInterval = time.Second
 	retryInterval = 100 * time.Millisecond
-	// firstHold is how long a node holds output back for the others. That doubles with each mark that it was too short for, up to maxHold.
+	// minHold is how long a node initially holds back output while it waits for the others. The time doubles, up to
+	// maxHold, whenever it proves too short.
 	minHold = 50 * time.Millisecond
 	maxHold = 400 * time.Millisecond
-	// maxAge is how long a mark counts while no other can be made. Going back to an older one would lose too much.
+	// maxAge is how long a recovery point stays valid while no newer one can be created. Returning to an older one
+	// would lose too much data.
 	maxAge = 5 * time.Second
 )
 
-// errUnmarked: the cluster needs no marks, or can have none.
-var errDisabled = errors.New("marks are for two nodes or more, all with a --dir and appendfsync everysec")
+// errDisabled means that the cluster does not need recovery points or cannot create them.
+var errDisabled = errors.New("recovery points require at least two nodes, all with --dir and appendfsync everysec")
 
-// leader makes marks.
+// leader creates recovery points.
 type leader struct {
 	Cluster
 	hold        time.Duration
-	lastCurrent time.Time // when the last mark was known to be up to date
+	lastCurrent time.Time // when the latest recovery point was last known to be up to date
 }
 
-// Lead makes marks whenever this node leads the catalog, until ctx ends.
+// RunLeader creates recovery points whenever this node leads the catalog, until ctx is done.
 func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 	l := leader{c, minHold, time.Now()}
 	for pause := pointInterval; ; {
@@ -71,7 +74,7 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 		if err == nil {
 			l.lastCurrent = began
 		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > maxAge) && l.invalidate(ctx) && !disabled {
-			log.Warn("the nodes cannot mark a moment that all disks have: a loss of power of all of them may now leave half a transaction", "error", err)
+			log.Warn("cannot create a recovery point; a cluster-wide power loss may now leave transactions partially applied", "error", err)
 		}
 		if pause = max(retryInterval, pointInterval-time.Since(began)); wanted || err != nil && !disabled && time.Since(l.lastCurrent) < maxAge {
 			pause = retryInterval
@@ -79,14 +82,15 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 	}
 }
 
-// giveUp ends the last mark, and tells whether it could.
+// invalidate clears the latest recovery point and reports whether it succeeded.
 func (l *leader) invalidate(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pointInterval)
 	defer cancel()
 	return l.SetPoint(ctx, catalog.RecoveryPoint{}) == nil
 }
 
-// mark makes a mark, unless nothing has changed. wanted tells that a node waits for marks.
+// createPoint creates a recovery point unless nothing has changed. The result wanted reports whether a node is waiting
+// for one.
 func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool { return m.Witness || m.State == topology.Down })
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m topology.Member) bool { return m.DiskID == 0 }) {
@@ -106,7 +110,7 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 	}
 	r.Step = StepHold
 	if responses, err = broadcast(ctx, l, nodes, r); err != nil {
-		return false, err // the nodes let go by themselves
+		return false, err // The nodes release their output when the hold expires.
 	}
 	r.Step, r.Mark.Positions = StepSync, positions(nodes, responses)
 	if _, err = broadcast(ctx, l, nodes, r); err != nil {
@@ -117,7 +121,7 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 	return wanted, l.SetPoint(ctx, r.Mark)
 }
 
-// askAll asks the nodes at the same time.
+// broadcast sends a request to all nodes concurrently and collects their responses.
 func broadcast(ctx context.Context, c Cluster, nodes []topology.Member, r Request) ([]Response, error) {
 	responses, errs := make([]Response, len(nodes)), make([]error, len(nodes))
 	var all sync.WaitGroup

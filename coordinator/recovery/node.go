@@ -12,16 +12,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Request is a step of a mark. It goes between nodes as JSON, so names and values stay.
+// Request is one step in the creation of a recovery point. It is sent between nodes as JSON, so its field names and
+// step values must not change.
 type Request struct {
 	Step  int
 	To    topology.IncarnationID
-	Round uint64                // the same in all steps of one attempt
-	Hold  time.Duration         // how long output may be held back
-	Mark  catalog.RecoveryPoint // with the number of the one before, and with positions in the last step
+	Round uint64                // identifies the attempt
+	Hold  time.Duration         // the longest time that output may be held back
+	Mark  catalog.RecoveryPoint // carries the previous point's number and, in the last step, the positions
 }
 
-// The steps of a mark, and those of Flush.
+// The steps of a recovery point, followed by those of Flush.
 const (
 	StepProbe = iota
 	StepHold
@@ -30,49 +31,51 @@ const (
 	stepFlushSync
 )
 
-// Answer is a node's, as JSON too.
+// Response is a node's response to a Request. It is also sent as JSON.
 type Response struct {
-	Position, Boot uint64 // see catalog.Position
-	Waits          bool   // it needs another mark even if nothing has changed
-	Off            bool   // it takes no part
-	Copies         bool   // all its copies are durable
+	Position, Boot uint64 // see catalog.LogPosition
+	Waits          bool   // The node needs a new recovery point even if nothing has changed.
+	Off            bool   // The node does not take part in recovery points.
+	Copies         bool   // All of the node's replicas are durable.
 }
 
-// Disk is where a node keeps its log and its copies.
+// Disk is the storage of a node's log and replicas.
 type Disk interface {
-	// Marked tells whether the node takes part in marks.
+	// RecoveryPointsEnabled reports whether the node takes part in recovery points.
 	RecoveryPointsEnabled() bool
-	// Ready tells whether this is that process, and its disk has all shards that are its own in this layout.
+	// Ready reports whether this node is incarnation p and its disk holds every shard that it is primary of in the
+	// given layout version.
 	Ready(p topology.IncarnationID, layout uint64) bool
-	// Keep makes the log and the copies durable up to the mark. copies is false if one is in memory only.
+	// SyncTo makes the log and the replicas durable up to the recovery point. Its first result is false if any replica
+	// exists only in memory.
 	SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (replicas bool, err error)
 }
 
-// Node is a node's part in marks. Set its exported fields before it is used.
+// Node is one node's side of the recovery point protocol. Its exported fields must be set before use.
 type Node struct {
 	Log     *changelog.Log
 	Disk    Disk
 	Catalog Catalog
-	Boot    uint64 // see catalog.Position
-	// After, if not nil, stands for time.AfterFunc, in the simulator.
+	Boot    uint64 // see catalog.LogPosition
+	// After, if not nil, replaces time.AfterFunc. The simulator sets it.
 	After func(time.Duration, func())
-	// Poll, if not nil, stands for poll there.
+	// Poll, if not nil, replaces the function poll. The simulator sets it.
 	Poll func(ctx context.Context, timeout time.Duration, done func() bool) (bool, error)
 
-	waiting atomic.Int32 // calls of Outlast
+	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
 	mu         sync.Mutex
-	maxStarted uint64            // the highest number that a mark may get which has been begun
-	round      uint64            // for which output is held back
-	outputHold *changelog.Reader // which never has anything safe; nil: nothing is held back
+	maxStarted uint64            // the highest number that an already started recovery point can get
+	round      uint64            // the round for which output is held back
+	outputHold *changelog.Reader // a log reader that never commits, or nil if no output is held back
 }
 
 var (
-	errNotReady    = errors.New("it has got shards that are not on its disk yet")
-	errHoldExpired = errors.New("the other nodes have taken too long")
+	errNotReady    = errors.New("node has shards that are not on its disk yet")
+	errHoldExpired = errors.New("output hold expired before all nodes responded")
 )
 
-// Answer carries out a step.
+// Handle executes one step of the protocol.
 func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	switch {
 	case r.Step == StepSync && !n.release(r.Round):
@@ -95,7 +98,8 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	if n.outputHold != nil {
 		n.outputHold.Close()
 	}
-	// A new reader also ends the piece that the others get next, so a frame on the disk ends at its position.
+	// Adding a reader also ends the chunk that the other readers get next, so a frame on disk ends exactly at this
+	// position.
 	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
 		n.After(hold, release)
@@ -105,7 +109,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	return Response{Position: n.outputHold.From(), Boot: n.Boot}, nil
 }
 
-// release lets output go that was held back for a round; false: it has gone before.
+// release releases the output that was held back for a round. It returns false if that was already released.
 func (n *Node) release(round uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -117,14 +121,15 @@ func (n *Node) release(round uint64) bool {
 	return true
 }
 
-// lookEvery is how often Outlast looks at the catalog.
+// pollInterval is how often AwaitNewPoint checks the catalog.
 const pollInterval = 10 * time.Millisecond
 
-// Outlast returns nil once the cluster will never go back to a moment before the call. That takes about a second, or no time
-// where there are no marks. If no new mark comes it ends the last one.
+// AwaitNewPoint returns nil once the cluster can no longer return to a point in time before the call. That takes about
+// a second, or no time if the cluster has no recovery points. If no new recovery point arrives within maxAge, it
+// invalidates the latest one.
 func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
-	old := n.maxStarted // marks up to this one may be from before now
+	old := n.maxStarted // Recovery points up to this number may predate the call.
 	n.mu.Unlock()
 	n.waiting.Add(1)
 	defer n.waiting.Add(-1)
@@ -142,7 +147,7 @@ func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	return n.Catalog.SetPoint(ctx, catalog.RecoveryPoint{})
 }
 
-// poll calls done until that returns true, for some time at most, and tells whether it has.
+// poll calls done until it returns true or the timeout expires, and reports whether it returned true.
 func poll(ctx context.Context, timeout time.Duration, done func() bool) (bool, error) {
 	for began := time.Now(); time.Since(began) < timeout; {
 		if done() {

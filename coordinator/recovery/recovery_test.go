@@ -13,11 +13,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// world is a cluster whose nodes have logs, and disks that take no time.
+// world is a cluster whose nodes have logs and infinitely fast disks.
 type world struct {
 	d          *topology.Topology
 	nodes      []*Node
-	beforeStep func(to int, r Request) // is called before a node hears a step
+	beforeStep func(to int, r Request) // called before a node handles a step
 
 	mu   sync.Mutex
 	last catalog.RecoveryPoint
@@ -56,7 +56,7 @@ func (w *world) SetPoint(_ context.Context, next catalog.RecoveryPoint) error {
 	return nil
 }
 
-// write changes something at a node, and returns the position once a client may hear of it.
+// write appends a record on a node, and returns its position once it may be acknowledged to a client.
 func (w *world) write(at int) uint64 {
 	log := w.nodes[at].Log
 	for log.RewriteCommit(changelog.Saga{}); log.Committed() < log.Last(); {
@@ -65,8 +65,8 @@ func (w *world) write(at int) uint64 {
 	return log.Last()
 }
 
-// TestMarkIsOneMoment: a client writes at a node that has noted its position, and then at one that has not. No mark has the second
-// write without the first, and no write waits for ever.
+// A client writes to a node that has recorded its position and then to one that has not. No recovery point may include
+// the second write without the first, and no write may wait forever.
 func TestRecoveryPointIsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -83,19 +83,20 @@ func TestRecoveryPointIsConsistent(t *testing.T) {
 			}
 			inTime := late < l.hold
 			if _, err := l.createPoint(t.Context(), w.d); (err == nil) != inTime {
-				t.Errorf("a node is %v late: %v", late, err)
+				t.Errorf("with a node that is %v late: %v", late, err)
 			}
 			if client.Wait(); w.last.PositionOf(1).Position < first && w.last.PositionOf(2).Position >= second {
-				t.Errorf("the mark %v is between %d and %d", w.last, first, second)
+				t.Errorf("recovery point %v falls between the writes at %d and %d", w.last, first, second)
 			}
 		}
 		if w.last.Number != 2 {
-			t.Errorf("%d marks were made", w.last.Number)
+			t.Errorf("%d recovery points were created", w.last.Number)
 		}
 	})
 }
 
-// TestOutlast: an idle cluster makes no marks, and after Outlast the last one is not from before, even if the leader has ended.
+// An idle cluster creates no further recovery points. After AwaitNewPoint returns, no earlier one is valid, even if the
+// leader has stopped.
 func TestAwaitNewPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -103,12 +104,12 @@ func TestAwaitNewPoint(t *testing.T) {
 		defer cancel()
 		go RunLeader(ctx, w, slog.New(slog.DiscardHandler))
 		if time.Sleep(time.Minute + pointInterval/2); w.LastPoint().Number != 1 {
-			t.Errorf("%d marks were made", w.LastPoint().Number)
+			t.Errorf("%d recovery points were created", w.LastPoint().Number)
 		}
 		for _, led := range []bool{true, false} {
 			position, err := w.write(0), w.nodes[0].AwaitNewPoint(t.Context())
 			if last := w.LastPoint(); err != nil || led != (len(last.Positions) > 0) || led && last.PositionOf(1).Position < position {
-				t.Errorf("after position %d the mark is %v: %v", position, last, err)
+				t.Errorf("after position %d, the recovery point is %v: %v", position, last, err)
 			}
 			cancel()
 		}

@@ -8,12 +8,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// TestSlowCopy: a partner that does not carry out what comes stops reading at maxBehind, while the owner's commands go on. It has all
-// once it has caught up.
+// TestSlowReplicaStopsReading verifies that a replica that cannot keep up stops reading at maxApplyQueue while the
+// primary keeps running commands, and that it is complete once it catches up.
 func TestSlowReplicaStopsReading(t *testing.T) {
 	p := newPair(t, 1)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	p.replica.mu.Lock()
 	c := p.replica.local[1]
@@ -22,7 +22,7 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 	for c.applying {
 		c.idle.Wait()
 	}
-	c.applying = true // as if its goroutine did not get to run
+	c.applying = true // simulates a starved apply goroutine
 	c.mu.Unlock()
 	const size = 1 << 20
 	value := strings.Repeat("v", size)
@@ -35,12 +35,12 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 		defer c.mu.Unlock()
 		return c.queuedBytes
 	}
-	p.until("the partner is behind", func() bool { return behind() > maxApplyQueue })
+	p.until("the apply queue to fill", func() bool { return behind() > maxApplyQueue })
 	for before := 0; before != behind(); time.Sleep(100 * time.Millisecond) {
 		before = behind()
 	}
 	if behind() > maxApplyQueue+4*size || p.node.Log.Committed() == p.node.Log.Last() {
-		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
+		t.Errorf("%d bytes are queued on the replica, and the log is committed up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
 	}
 	c.applyQueued()
 	p.awaitCommit()

@@ -11,30 +11,32 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// maxBacklog is how many bytes of the log are kept for partners that are away. One that has missed more is filled anew.
+// maxBacklog is how many bytes of the log are kept for disconnected replicas. A replica that has missed more needs a
+// full sync.
 const maxBacklog = 64 << 20
 
-// backlogChunk is how much memory for that is allocated at once, and spareChunks how many of those wait to be used again.
+// backlogChunk is the size of a backlog allocation, and maxSpareChunks is how many freed chunks are kept for reuse.
 const backlogChunk, maxSpareChunks = 1 << 20, 2
 
-// backlog is the end of a log: of this node's, for partners whose link has broken, or of one that it has a copy of.
+// backlog holds the most recent records of a log. A primary uses one to let disconnected replicas catch up. A replica
+// uses one to bring other replicas up to date after a failover.
 type backlog struct {
 	mu         sync.Mutex
-	reader     *changelog.Reader // nil: there is no partner yet
-	chunks     []chunk           // without gaps
-	start      uint64            // position at which the first piece begins
+	reader     *changelog.Reader // nil until the first replica connects
+	chunks     []chunk           // contiguous, oldest first
+	start      uint64            // log position at which the first chunk starts
 	bytes      int
-	spare      [][]byte // memory of pieces that were dropped
-	sharedUpTo uint64   // since or all has given out the records up to this position, whose memory must not change
+	spare      [][]byte // buffers of dropped chunks, kept for reuse
+	sharedUpTo uint64   // records up to here were returned by since or all, so their memory must not be reused
 }
 
-// piece is whole records. Its memory does not change, but more is appended to that of the last one.
+// chunk holds a run of whole records. Existing bytes never change, but the last chunk may be appended to.
 type chunk struct {
 	records []byte
 	end     uint64
 }
 
-// follow begins to keep the log.
+// attach starts recording log, unless the backlog already does.
 func (b *backlog) attach(log *changelog.Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,13 +46,14 @@ func (b *backlog) attach(log *changelog.Log) {
 	}
 }
 
-// take is a changelog reader's.
+// onRecords is the callback of the backlog's log reader. It never holds back the commit position.
 func (b *backlog) onRecords(r *changelog.Reader, records []byte, end uint64) {
 	r.Commit(end)
 	b.add(records, end, maxBacklog)
 }
 
-// add appends records, and keeps most bytes. After a gap it has these only.
+// add appends records that end at position end, and drops old chunks to stay within limit bytes. If the records do not
+// follow on from the existing ones, those are discarded.
 func (b *backlog) add(records []byte, end uint64, limit int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +72,7 @@ func (b *backlog) add(records []byte, end uint64, limit int) {
 	}
 }
 
-// room returns memory for at least n bytes. The caller holds the mutex.
+// allocate returns an empty buffer with capacity for at least n bytes. The caller must hold b.mu.
 func (b *backlog) allocate(n int) []byte {
 	last := len(b.spare) - 1
 	if last < 0 || n > backlogChunk {
@@ -80,7 +83,7 @@ func (b *backlog) allocate(n int) []byte {
 	return buf
 }
 
-// drop forgets the oldest piece. The caller holds the mutex.
+// dropOldest removes the oldest chunk. The caller must hold b.mu.
 func (b *backlog) dropOldest() {
 	if old := b.chunks[0].records; b.start >= b.sharedUpTo && cap(old) == backlogChunk && len(b.spare) < maxSpareChunks {
 		b.spare = append(b.spare, old[:0])
@@ -90,14 +93,14 @@ func (b *backlog) dropOldest() {
 	b.chunks = b.chunks[1:]
 }
 
-// size returns the bytes of the records that are kept.
+// size returns the number of record bytes in the backlog.
 func (b *backlog) size() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return int64(b.bytes)
 }
 
-// trim forgets what is before a position, but for the piece that this is in.
+// trim drops the chunks that end at or before position.
 func (b *backlog) trim(position uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,7 +109,7 @@ func (b *backlog) trim(position uint64) {
 	}
 }
 
-// since returns the records after a position; false: some are not there any more.
+// since returns the records after position. ok is false if some of them have already been dropped.
 func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -125,7 +128,7 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 	return list, true
 }
 
-// after is since in one piece, which is empty if some records are not there any more.
+// bytesSince is like since, but returns a single slice, which is empty if some of the records have been dropped.
 func (b *backlog) bytesSince(position uint64) (records []byte) {
 	list, _ := b.since(position)
 	for _, p := range list {
@@ -134,7 +137,7 @@ func (b *backlog) bytesSince(position uint64) (records []byte) {
 	return records
 }
 
-// all returns all records that are there.
+// all returns all records in the backlog.
 func (b *backlog) all() []chunk {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -142,8 +145,10 @@ func (b *backlog) all() []chunk {
 	return slices.Clone(b.chunks)
 }
 
-// start begins to give the log to the partner: from where that is, if it has come so far by an earlier link, and the rest is still
-// there. Else it gets the log from now on, or with lent all that is there: it has what its shards had when it lent them.
+// start begins streaming the log to the replica. It resumes from the replica's position if the replica has one from an
+// earlier link and the backlog still covers it. Otherwise it resets the replica and streams from the current position.
+// If returning is set, a reset replica also gets the whole backlog, because it is a preferred primary that still has
+// its shards as of the switchover. expired is true if the replica had a position that the backlog no longer covers.
 func (l *replicaLink) start(ctx context.Context, log *changelog.Log, b *backlog, returning bool) (resumed, expired bool, err error) {
 	replicaPos, err := l.requestUint64(ctx, frameGetPosition)
 	if err != nil {
@@ -162,7 +167,8 @@ func (l *replicaLink) start(ctx context.Context, log *changelog.Log, b *backlog,
 		for _, p := range missed {
 			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), p.end), p.records, true)
 		}
-		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true) // so that the partner knows where it is
+		// Tells the replica its position.
+		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true)
 		l.log = log.AddReaderAtBarrier(l.onRecords)
 	})
 	return resumed, expired, nil

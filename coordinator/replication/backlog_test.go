@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What a backlog has given out may wait for a link's socket, so its memory does not change when the backlog goes on.
+// Records returned by a backlog may still be queued for a socket, so their memory must not be reused as the backlog
+// advances.
 func TestBacklogDoesNotReuseSharedMemory(t *testing.T) {
 	for name, get := range map[string]func(*backlog) []chunk{
 		"all":   (*backlog).all,
@@ -21,7 +22,7 @@ func TestBacklogDoesNotReuseSharedMemory(t *testing.T) {
 		}
 		for i, p := range given {
 			if p.records[0] != byte(i+1) {
-				t.Errorf("%s: piece %d has the records of piece %d", name, i+1, p.records[0])
+				t.Errorf("%s: chunk %d was overwritten by chunk %d", name, i+1, p.records[0])
 			}
 		}
 	}

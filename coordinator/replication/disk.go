@@ -14,44 +14,48 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Disk tells how a node keeps its copies on its disk.
+// DiskOptions configures how a node stores its replicas on disk.
 type DiskOptions struct {
-	Dir string // "": they are in memory only, and the rest is not needed
-	// Policy tells when they are made durable.
+	Dir string // if "", replicas are kept in memory only and the other fields are unused
+	// Policy returns the current fsync policy.
 	Policy func() persist.Policy
-	// Least returns from how many bytes on the files of a copy are written anew, if that is also twice what it takes in memory.
+	// MinRewriteSize returns the size in bytes above which a replica's files are rewritten, provided that they are also
+	// more than twice as large as its data.
 	MinRewriteSize func() int64
-	// Secured tells whether all shards that the node has in this layout are among its own data on the disk.
+	// ShardsDurable reports whether all shards that the node owns in the given layout version are in its own data
+	// directory.
 	ShardsDurable func(layout uint64) bool
-	// Outlast is that of marks.Node.
+	// AwaitRecoveryPoint blocks until recovery can no longer truncate the log to before the current position; see
+	// recovery.Node.AwaitNewPoint.
 	AwaitRecoveryPoint func(context.Context) error
 }
 
 const (
-	// keepEvery is how often the files are looked after, syncEvery how often they are made durable.
+	// maintenanceInterval is how often replica files are checked, and syncInterval is how often they are synced.
 	maintenanceInterval = 100 * time.Millisecond
 	syncInterval        = time.Second
-	// diskAgain is after what time a disk is tried again that has failed.
+	// diskRetryDelay is how long to wait after a disk error before writing a replica to disk again.
 	diskRetryDelay = 10 * time.Second
-	// saveRest is how long the pause is after a piece of a shard was saved while the owner changes something, as a multiple of the
-	// time that the piece has taken.
+	// savePauseFactor is the pause after saving a chunk of a shard while the primary is taking writes, as a multiple of
+	// the time that the chunk took.
 	savePauseFactor = 3
 )
 
-// stored is the part of a copy that is on the disk. The copy's mutex guards it.
+// diskState is the on-disk state of a localReplica. It is guarded by the replica's mutex.
 type diskState struct {
-	files          *replicaFiles // nil: there are none
-	failedAt       time.Time     // when the disk has failed, zero: it has not
-	completeLayout uint64        // the last layout in which the files were seen to have all shards of the owner
-	savedBytes     int64         // bytes of shards that were saved since the files began anew
-	obsoleteBefore int           // the files before this one can go once all shards are saved; 0: there are none
-	switchedOver   bool          // shards were handed over to this node from it
+	files          *replicaFiles // nil if the replica is not on disk
+	failedAt       time.Time     // time of the last disk error, or zero
+	completeLayout uint64        // last layout version in which the files held all of the primary's shards
+	savedBytes     int64         // shard bytes saved since the last rewrite began
+	obsoleteBefore int           // files before this one can be deleted once all shards are saved; 0 if none
+	switchedOver   bool          // this node took shards from the replica in a switchover
 }
 
-// keeper looks after the files of a node's copies.
+// diskManager maintains the files of a node's local replicas.
 type diskManager struct{ *Manager }
 
-// open gives a copy its files when its first link begins. recall: it goes on with what they have. The copy's goroutine calls it.
+// open opens a replica's files when its first link starts. If reload is set, the replica resumes from the existing
+// files instead of starting empty. It runs on the replica's apply goroutine.
 func (dm diskManager) open(c *localReplica, reload bool) {
 	c.mu.Lock()
 	done := dm.opts.Disk.Dir == "" || c.disk != diskState{}
@@ -60,7 +64,7 @@ func (dm diskManager) open(c *localReplica, reload bool) {
 	if done {
 		return
 	}
-	if _, promoted := promotedAt(path); promoted { // the link is late, and these files may still be needed
+	if _, promoted := promotedAt(path); promoted { // a stale link from a failed primary; its files may still be needed
 		return
 	}
 	var f *replicaFiles
@@ -68,7 +72,7 @@ func (dm diskManager) open(c *localReplica, reload bool) {
 	var err error
 	if reload {
 		if f, l, err = loadFiles(path, 0); err != nil {
-			dm.opts.Logger.Warn("a copy on the disk cannot be read: its owner fills it anew", "error", err)
+			dm.opts.Logger.Warn("cannot load replica from disk; it needs a full sync", "error", err)
 		}
 	}
 	if f == nil {
@@ -84,14 +88,15 @@ func (dm diskManager) open(c *localReplica, reload bool) {
 	dm.handleError(c, err)
 }
 
-// write writes frames as they have come. anew: with one of them the copy forgets what it had. The caller holds the copy's mutex.
+// write appends received frames to the replica's files. reset indicates that one of them is a frameReset. The caller
+// must hold c.mu.
 func (dm diskManager) write(c *localReplica, frames []byte, reset bool) {
 	f := c.disk.files
 	if f == nil || len(frames) == 0 {
 		return
 	}
 	if reset && c.resumePosition > 0 {
-		c.disk.obsoleteBefore, _ = f.Rotate() // Append has the error too
+		c.disk.obsoleteBefore, _ = f.Rotate() // Append returns the same error
 		c.disk.completeLayout = 0
 	}
 	err := f.Append(frames)
@@ -101,25 +106,26 @@ func (dm diskManager) write(c *localReplica, frames []byte, reset bool) {
 	dm.handleError(c, err)
 }
 
-// add writes a frame that has not come by the copy's link. The caller holds the copy's mutex.
+// appendFrame writes a frame that did not come from the replica's link. The caller must hold c.mu.
 func (dm diskManager) appendFrame(c *localReplica, frame []byte) {
 	if f := c.disk.files; f != nil {
 		dm.handleError(c, f.appendFrame(frame))
 	}
 }
 
-// check removes a copy's files after an error, so that nobody takes them for complete. The caller holds the copy's mutex.
+// handleError deletes a replica's files if err is not nil, so that they cannot be mistaken for a complete replica. The
+// caller must hold c.mu.
 func (dm diskManager) handleError(c *localReplica, err error) {
 	if err == nil {
 		return
 	}
-	_ = c.disk.files.close() // it has the same error
+	_ = c.disk.files.close() // would report the same error
 	c.disk = diskState{failedAt: time.Now()}
-	dm.opts.Logger.Error("the copy of another node's shards is in memory only, until the disk takes it again", "member", c.primary.Member,
+	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "member", c.primary.Member,
 		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID))))
 }
 
-// run looks after the files until the node stops.
+// run saves, rewrites, syncs and removes replica files until the node stops.
 func (dm diskManager) run() {
 	for synced := time.Now(); sleep(dm.ctx, maintenanceInterval); {
 		d := dm.opts.Topology.Load()
@@ -137,14 +143,14 @@ func (dm diskManager) run() {
 		}
 		if time.Since(synced) >= syncInterval {
 			if synced = time.Now(); dm.opts.Disk.Policy() != persist.Never {
-				_, _ = dm.Sync(dm.ctx, &catalog.RecoveryPoint{}) // the next write tells of an error
+				_, _ = dm.Sync(dm.ctx, &catalog.RecoveryPoint{}) // the next write reports any error
 			}
 			dm.removeObsolete()
 		}
 	}
 }
 
-// sleep waits for a time; false: ctx has ended.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -154,7 +160,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// counted returns the copies that the catalog counts.
+// countedReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
 func (dm diskManager) countedReplicas(d *topology.Topology) (all []*localReplica) {
 	for i := range d.Members {
 		if m, me := &d.Members[i], d.LocalMember(); me != nil && m.HasInSyncReplica(me) {
@@ -166,7 +172,8 @@ func (dm diskManager) countedReplicas(d *topology.Topology) (all []*localReplica
 	return all
 }
 
-// saveLent saves the copies of processes that are to give shards back to this node. They wait until these are in the files.
+// saveForSwitchback saves the replicas of the nodes that hold shards whose preferred primary is this node. Those nodes
+// do not switch the shards back until they are on disk here.
 func (dm diskManager) saveForSwitchback(d *topology.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
@@ -184,12 +191,14 @@ func (dm diskManager) saveForSwitchback(d *topology.Topology) {
 	}
 }
 
-// unsaved returns how many shards of a copy its files lack: 0 if the node has no disk, at least 1 while that has failed. If they lack none it
-// makes them durable. The copy's goroutine calls it.
+// unsavedShards returns how many of a replica's shards are missing from its files. The result is 0 if the node has no
+// disk, and at least 1 while the disk is failing. If no shard is missing, it syncs the files. It runs on the replica's
+// apply goroutine.
 func (dm diskManager) unsavedShards(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.disk.files != nil && (c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) { // else the older files have them
+	// Otherwise the older files hold every shard.
+	if c.disk.files != nil && (c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
 		count = uint64(c.standby.UnsavedCount())
 	}
 	if f := c.disk.files; f != nil && count == 0 {
@@ -205,7 +214,7 @@ func (dm diskManager) unsavedShards(c *localReplica) (count uint64) {
 	return count
 }
 
-// flush makes the files of a copy durable, unless it has none or nothing is to be.
+// flush syncs a replica's files. It does nothing if f is nil or appendfsync is no.
 func (dm diskManager) flush(f *replicaFiles) error {
 	if f == nil || dm.opts.Disk.Policy() == persist.Never {
 		return nil
@@ -213,8 +222,8 @@ func (dm diskManager) flush(f *replicaFiles) error {
 	return f.Sync()
 }
 
-// settled returns the epoch of the last directory that the node has followed. It is 0 while only the files of a copy may have shards that were handed
-// over from it. The copy's goroutine calls it.
+// appliedEpoch returns the epoch of the last topology that this node applied. It returns 0 while the files of c may be
+// the only durable copy of shards that were switched over to this node. It runs on the replica's apply goroutine.
 func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
 	epoch := dm.topologyEpoch()
 	c.mu.Lock()
@@ -226,12 +235,13 @@ func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
 	return epoch
 }
 
-// whole tells whether a copy has all shards of its owner.
+// isInSync reports whether c is an in-sync replica that holds all of its primary's shards.
 func isInSync(d *topology.Topology, c *localReplica) bool {
 	return slices.Contains(d.InSyncReplicas(c.primary.Member), d.LocalMember())
 }
 
-// due tells whether the files of a copy have become long, or have failed. The caller holds the copy's mutex.
+// rewriteDue reports whether a replica's files should be rewritten, because they have grown too large or a retry after
+// a disk error is due. The caller must hold c.mu.
 func (dm diskManager) rewriteDue(c *localReplica) bool {
 	if f := c.disk.files; f != nil {
 		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*c.disk.savedBytes, 2*c.standbyRef.Load().Used())
@@ -239,7 +249,8 @@ func (dm diskManager) rewriteDue(c *localReplica) bool {
 	return !c.disk.failedAt.IsZero() && time.Since(c.disk.failedAt) > diskRetryDelay
 }
 
-// rewrite is renew, and notes first if the files have all shards: then no exchange waits for the new ones. Call it in copied.with.
+// rewrite is like startRewrite, but first records whether the current files hold all shards, so that a switchover need
+// not wait for the new files. It must be called from whenApplied.
 func (dm diskManager) rewrite(c *localReplica, d *topology.Topology) {
 	if c.disk.files != nil && isInSync(d, c) && c.standby.UnsavedCount() == 0 {
 		c.disk.completeLayout = d.LayoutVersion()
@@ -247,7 +258,7 @@ func (dm diskManager) rewrite(c *localReplica, d *topology.Topology) {
 	dm.startRewrite(c)
 }
 
-// renew begins to write a copy anew. Call it in copied.with.
+// startRewrite starts writing a replica to new files. It must be called from whenApplied.
 func (dm diskManager) startRewrite(c *localReplica) {
 	var err error
 	if c.disk.savedBytes = 0; c.disk.files == nil {
@@ -260,10 +271,11 @@ func (dm diskManager) startRewrite(c *localReplica) {
 	dm.appendFrame(c, c.standby.SagasFrame())
 }
 
-// piece writes the next piece of the shards that a copy's files lack; false: there is none. Call it in copied.with.
+// saveChunk writes the next chunk of the shards that are missing from a replica's files, and returns false if there is
+// none. It must be called from whenApplied.
 func (dm diskManager) saveChunk(c *localReplica) bool {
 	if c.disk.files == nil {
-		c.standby.MarkUnsaved() // which ends the walk
+		c.standby.MarkUnsaved() // cancels the snapshot scan
 		return false
 	}
 	frame, err := c.standby.Save()
@@ -274,7 +286,7 @@ func (dm diskManager) saveChunk(c *localReplica) bool {
 	return frame != nil
 }
 
-// save writes the shards of a copy that its files lack, and then removes the files that are not needed any more.
+// save writes the shards that are missing from a replica's files, and then deletes the obsolete files.
 func (dm diskManager) save(c *localReplica, d *topology.Topology) {
 	var prev diskState
 	var pause time.Duration
@@ -285,7 +297,8 @@ func (dm diskManager) save(c *localReplica, d *topology.Topology) {
 		case more && c.position != seen:
 			seen, pause = c.position, savePauseFactor*time.Since(began)
 		case !more && c.disk.files != nil:
-			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) { // else only the old files may have shards that were handed over to this node
+			// Otherwise the old files may be the only copy of shards switched over to this node.
+			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {
 				prev, c.disk.obsoleteBefore = c.disk, 0
 			}
 			if isInSync(d, c) {
@@ -297,11 +310,12 @@ func (dm diskManager) save(c *localReplica, d *topology.Topology) {
 		time.Sleep(pause)
 	}
 	if prev.obsoleteBefore != 0 && dm.opts.Disk.AwaitRecoveryPoint(dm.ctx) == nil {
-		_ = prev.files.RemoveBefore(prev.obsoleteBefore) // else they go the next time, or with their folder
+		// On failure, they are deleted next time or with their directory.
+		_ = prev.files.RemoveBefore(prev.obsoleteBefore)
 	}
 }
 
-// sweep removes the folders of copies that nobody will need.
+// removeObsolete deletes the directories of replicas that are no longer needed.
 func (dm diskManager) removeObsolete() {
 	trash := filepath.Join(dm.opts.Disk.Dir, "trash")
 	for _, primary := range StoredReplicas(dm.opts.Disk.Dir) {
@@ -311,17 +325,18 @@ func (dm diskManager) removeObsolete() {
 		awaited := m != nil && (m.DiskReplica == d.Self || replicates(d, m.Number))
 		var err error
 		if !awaited && d.LocalMember() != nil && dm.findLocal(primary) == nil && dm.opts.Disk.ShardsDurable(d.LayoutVersion()) && dm.ctx.Err() == nil {
-			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash) // to remove it may take long
+			// Deleting can be slow, so it is done outside the lock.
+			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash)
 		}
 		dm.swapMu.Unlock()
 		if err = errors.Join(err, os.RemoveAll(trash)); err != nil {
-			dm.opts.Logger.Warn("a copy that is not needed any more stays on the disk", "error", err)
+			dm.opts.Logger.Warn("cannot remove obsolete replica files", "error", err)
 		}
 	}
 }
 
-// Sync makes the copies durable that the catalog counts, once they have their logs up to a mark. all is false if one is not
-// on the disk whole.
+// Sync waits until each local replica that the catalog lists as in sync has received its primary's log up to the
+// recovery point, and syncs its files. all is false if any of those replicas is not completely on disk.
 func (mgr *Manager) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all bool, err error) {
 	all = true
 	d := mgr.opts.Topology.Load()

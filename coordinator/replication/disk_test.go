@@ -19,7 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// onDisk makes the partner keep its copy in a folder.
+// onDisk makes the replica store its files in dir.
 func onDisk(dir string) func(*Options) {
 	return func(o *Options) {
 		o.Disk = DiskOptions{
@@ -29,15 +29,15 @@ func onDisk(dir string) func(*Options) {
 	}
 }
 
-// TestCopyOnDisk: the files of a copy have all that is safe, also if they were written anew while it changed, after a failure of the
-// disk too.
+// TestReplicaOnDisk verifies that a replica's files hold all committed changes, even after rewrites under load and
+// after a disk error.
 func TestReplicaOnDisk(t *testing.T) {
 	for seed := range uint64(4) {
 		dir := t.TempDir()
 		p := newPair(t, seed, onDisk(dir))
 		p.work(3000)
 		p.primary.ApplyTopology(p.topo.Load())
-		p.until("the partner is in sync", p.synced)
+		p.until("the replica to be in sync", p.synced)
 		k, c := diskManager{p.replica}, p.replica.findLocal(1)
 		for round := range seed {
 			p.work(500)
@@ -56,7 +56,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		p.awaitCommit()
 		p.replica.Stop()
 		if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
-			t.Errorf("seed %d: the files are %v", seed, names)
+			t.Errorf("seed %d: got files %v, want one", seed, names)
 		}
 		f, l, err := loadFiles(replicaDir(dir, 1), 0)
 		if err = errors.Join(err, f.close()); err != nil {
@@ -66,12 +66,13 @@ func TestReplicaOnDisk(t *testing.T) {
 	}
 }
 
-// TestOrigins: a node that ends before it has checkpoints of what it took over finds that among its copies.
+// TestBaseLoader verifies that a node that stops before it has checkpointed promoted shards finds their data in its
+// replica files.
 func TestBaseLoader(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.work(1000)
 	p.awaitCommit()
 	p.promoteAndCompare()
@@ -83,20 +84,20 @@ func TestBaseLoader(t *testing.T) {
 	p.compare(found, nil)
 }
 
-// TestHandedStaysOnDisk: the files of a copy keep shards that were handed over to this node until it has checkpoints of them, also if they
-// are written anew meanwhile. That is due at once, as the copy has become small.
+// TestSwitchedOverShardStaysOnDisk verifies that a replica's files keep a switched-over shard until it is checkpointed,
+// even if they are rewritten first. That is likely, because the replica has just shrunk.
 func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	dir, durable := t.TempDir(), new(atomic.Bool)
 	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	p.node.Shards[0].Call((*engine.Engine).Close)
 	p.awaitCommit()
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
-		t.Fatal("the shard is not handed over: ", err)
+		t.Fatal("the shard was not switched over: ", err)
 	}
 	defer handed[0].KS.Close()
 	k, c := diskManager{p.replica}, p.replica.findLocal(1)
@@ -109,7 +110,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	defer o.Close()
 	ks := o.Base(0, 1)
 	if err != nil || ks == nil {
-		t.Fatal("the next process does not find the shard: ", err)
+		t.Fatal("the shard is missing after a restart: ", err)
 	}
 	defer ks.Close()
 	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
@@ -119,22 +120,23 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	durable.Store(true)
 	k.save(c, p.topo.Load())
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
-		t.Errorf("with checkpoints the files are %v", names)
+		t.Errorf("after the checkpoint: got files %v, want one", names)
 	}
 }
 
-// TestHandedWithoutLastRecord: the link may end before the owner's log says that a shard has left. The next process finds it all the same.
+// TestSwitchoverWithoutFinalRecord verifies that a switched-over shard is found after a restart, even if the link
+// closed before the primary's record of the switchover arrived.
 func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	p.awaitCommit()
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
-		t.Fatal("the shard is not handed over: ", err)
+		t.Fatal("the shard was not switched over: ", err)
 	}
 	defer handed[0].KS.Close()
 	p.replica.Stop()
@@ -142,7 +144,7 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	defer o.Close()
 	ks := o.Base(0, 1)
 	if ks == nil {
-		t.Fatal("the next process does not find the shard")
+		t.Fatal("the shard is missing after a restart")
 	}
 	defer ks.Close()
 	if d := ks.Differences(handed[0].KS, math.MaxInt); d != "" {
@@ -150,13 +152,13 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	}
 }
 
-// TestHandedIsDurable: a shard is handed over only once the partner's files have it, and these are durable before it opens there. Else the
-// new owner's log could outlive what it changes.
+// TestSwitchoverIsDurable verifies that a shard is only switched over once it is in the replica's files, and that these
+// are synced before it opens. Otherwise the new primary's log could survive a crash without the data that it modifies.
 func TestSwitchoverIsDurable(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	d := *p.topo.Load()
 	d.Epoch++
@@ -170,11 +172,11 @@ func TestSwitchoverIsDurable(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
-		t.Fatal("while the files lack the shard: ", err)
+		t.Fatal("switchover should wait while the files lack the shard: ", err)
 	}
 	k.save(c, p.topo.Load())
 	if k.unsavedShards(c) != 0 || fs.Syncs() == 0 {
-		t.Error("the owner goes on before the files are durable")
+		t.Error("the replica reported its files as saved before syncing them")
 	}
 	before := fs.Syncs()
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
@@ -182,16 +184,17 @@ func TestSwitchoverIsDurable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if handed[0].KS.Close(); fs.Syncs() == before {
-		t.Error("the shard opens before its last changes are durable")
+		t.Error("the shard was returned before its last changes were synced")
 	}
 }
 
-// TestRewriteHoldsNothingUp: files are written anew just after shards have moved. Shards are handed over meanwhile, if the older files have them.
+// TestRewriteDoesNotDelaySwitchover verifies that shards count as saved during a rewrite if the older files hold them.
+// Rewrites often start right after shards have moved.
 func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()))
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	d := *p.topo.Load()
 	d.Self, d.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
@@ -204,18 +207,19 @@ func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 			k.rewrite(c, &d)
 		})
 		if got := k.unsavedShards(c); got != lacks {
-			t.Errorf("the files lack %d shards, not %d", got, lacks)
+			t.Errorf("got %d unsaved shards, want %d", got, lacks)
 		}
 		k.save(c, &d)
 	}
 }
 
-// TestHandedIsNotReplaced: the owner hears that it may replace the copy only once what it has handed over is among the partner's own data on the disk.
+// TestSwitchedOverReplicaIsNotReset verifies that the primary may only reset a replica once the shards switched over
+// from it are in the new primary's own data directory.
 func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 	var durable atomic.Bool
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
@@ -225,13 +229,14 @@ func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.topo.Load().Epoch} {
 		if got, err := l.requestUint64(t.Context(), frameGetEpoch); got != want || err != nil {
-			t.Errorf("secured %v: epoch %d, %v", durable.Load(), got, err)
+			t.Errorf("durable %v: got epoch %d, %v", durable.Load(), got, err)
 		}
 		durable.Store(true)
 	}
 }
 
-// TestNewestOrigin: a shard may be in the copies of several processes that had it one after the other. The last one's data counts.
+// TestBaseLoaderPrefersNewest verifies that the latest data is used if a shard is in the replicas of several successive
+// primaries.
 func TestBaseLoaderPrefersNewest(t *testing.T) {
 	at := func(epoch uint64) map[int]replay.Shard {
 		return map[int]replay.Shard{0: {Epoch: epoch, KS: keyspace.New(0, 1, 0)}}
@@ -241,19 +246,20 @@ func TestBaseLoaderPrefersNewest(t *testing.T) {
 		o := BaseLoader{loaded: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
 		got := o.Base(0, 2)
 		if got != want {
-			t.Error("the shard comes back without what its last owner has changed")
+			t.Error("the shard was restored without its last primary's changes")
 		}
 		got.Close()
 		o.Close()
 	}
 }
 
-// TestFailedSyncStopsExchange: no shard is handed over to a partner whose files have not become durable, until it has new ones.
+// TestFailedSyncBlocksSwitchover verifies that no shard is switched over to a replica whose fsync has failed, until it
+// has written new files.
 func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.node.DecideAll(true)
 	d := *p.topo.Load()
 	d.Epoch++
@@ -274,16 +280,16 @@ func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
 	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
-		t.Fatal("though the sync has failed: ", err)
+		t.Fatal("switchover should wait after a failed sync: ", err)
 	}
 	if k.unsavedShards(c) == 0 {
-		t.Fatal("a copy without files counts as saved")
+		t.Fatal("a replica without files counts as saved")
 	}
 	c.whenApplied(func() { c.disk.failedAt = c.disk.failedAt.Add(-diskRetryDelay) })
 	temporary := d
 	temporary.Self, temporary.Assignments = 2, []topology.Assignment{{Primary: 1, PreferredPrimary: 2}}
 	temporary.Members = []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	if k.saveForSwitchback(&temporary); k.unsavedShards(c) != 0 {
-		t.Error("a node whose disk works again does not get back what it has lent")
+		t.Error("the replica was not saved for the switchback after the disk recovered")
 	}
 }

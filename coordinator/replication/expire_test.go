@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A copy whose link has ended is freed after a while without another directory, unless the catalog counts it.
+// A disconnected replica is freed after its retention period even without a topology change, unless the catalog lists
+// it as in sync.
 func TestExpire(t *testing.T) {
 	for _, counted := range []bool{false, true} {
 		p := newPair(t, 1)
@@ -23,11 +24,11 @@ func TestExpire(t *testing.T) {
 		p.replica.releaseUnneeded(&d)
 		c.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
 		if p.replica.Expire(); p.replica.findLocal(1) == nil {
-			t.Fatal("the copy is freed too early")
+			t.Fatal("the replica was freed too early")
 		}
 		c.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
 		if p.replica.Expire(); (p.replica.findLocal(1) != nil) != counted {
-			t.Errorf("the catalog counts the copy: %t, it is kept: %t", counted, !counted)
+			t.Errorf("in sync: %t, but kept: %t", counted, !counted)
 		}
 	}
 }

@@ -19,14 +19,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// A node with a disk keeps its copies there too, each in a folder named by the number of the owner's process. The files have the
-// frames of the link, written before they are acknowledged. They are read when the node is back from a rest, and when it is to take
-// over from a process whose copy is not in its memory any more.
+// A node with a data directory also stores its replicas on disk, each in a directory named after the primary's
+// incarnation. The files contain the frames of the link, which are written before they are acknowledged. They are read
+// after a graceful restart, and when the node is promoted but no longer has the replica in memory.
 
-// takenName is the file in a folder which says that this node has taken over from the process, and at which position of its log.
+// promotedMarker is the name format of a file that marks a replica as promoted on this node. The name includes the log
+// position of the promotion.
 const promotedMarker = "promoted-%d"
 
-// files are those of one copy.
+// replicaFiles holds the open files of one replica.
 type replicaFiles struct {
 	*persist.Spool
 	fs *vfs.OS
@@ -36,9 +37,9 @@ func replicaDir(dir string, primary topology.IncarnationID) string {
 	return filepath.Join(dir, strconv.Itoa(int(primary)))
 }
 
-// Stored returns the processes of whose logs a Disk.Dir has copies.
+// StoredReplicas returns the incarnations whose replicas are stored in dir, which is a DiskOptions.Dir.
 func StoredReplicas(dir string) (all []topology.IncarnationID) {
-	entries, _ := os.ReadDir(dir) // what cannot be read is no copy
+	entries, _ := os.ReadDir(dir) // an unreadable directory holds no usable replicas
 	for _, e := range entries {
 		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
 			all = append(all, topology.IncarnationID(n))
@@ -47,7 +48,8 @@ func StoredReplicas(dir string) (all []topology.IncarnationID) {
 	return all
 }
 
-// loadFiles reads the copy in a folder, which it makes if there is none. until is that of standby.NewLoader.
+// loadFiles loads the replica in the directory at path, creating the directory if necessary. If until is not 0, loading
+// stops at that log position and fails if the files do not reach it.
 func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error) {
 	fs, err := vfs.OpenOS(path)
 	if err != nil {
@@ -69,16 +71,16 @@ func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error
 		return nil
 	})
 	if err == nil && until != 0 && l.Position() != until {
-		err = errors.Join(fmt.Errorf("it has the log up to position %d, not %d", l.Position(), until), spool.Close())
+		err = errors.Join(fmt.Errorf("log ends at position %d, expected %d", l.Position(), until), spool.Close())
 	}
 	if err != nil {
 		l.Finish(nil, false).Close()
-		return nil, nil, errors.Join(fmt.Errorf("the copy in %s: %w", path, err), fs.Close())
+		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), fs.Close())
 	}
 	return &replicaFiles{spool, fs}, l, nil
 }
 
-// newFiles replaces what a folder has by files without frames.
+// newFiles replaces the contents of the directory at path with empty replica files.
 func newFiles(path string) (*replicaFiles, error) {
 	if err := os.RemoveAll(path); err != nil {
 		return nil, err
@@ -90,12 +92,12 @@ func newFiles(path string) (*replicaFiles, error) {
 	return f, err
 }
 
-// add writes one frame.
+// appendFrame writes one frame with its length prefix.
 func (f *replicaFiles) appendFrame(frame []byte) error {
 	return f.Append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame)
 }
 
-// close makes the files durable and closes them; f may be nil.
+// close syncs and closes the files. f may be nil.
 func (f *replicaFiles) close() error {
 	if f == nil {
 		return nil
@@ -103,7 +105,7 @@ func (f *replicaFiles) close() error {
 	return errors.Join(f.Close(), f.fs.Close())
 }
 
-// closeTaken is close for a copy that this node takes over at a position.
+// closePromoted is like close, but first records that the replica was promoted at the given log position.
 func (f *replicaFiles) closePromoted(position uint64) error {
 	if f == nil {
 		return nil
@@ -115,9 +117,9 @@ func (f *replicaFiles) closePromoted(position uint64) error {
 	return errors.Join(err, f.close())
 }
 
-// takenAt returns the position that closeTaken has noted in a folder; false: it has not.
+// promotedAt returns the position that closePromoted recorded in a directory, and whether there is one.
 func promotedAt(path string) (position uint64, promoted bool) {
-	entries, _ := os.ReadDir(path) // loadFiles tells of errors
+	entries, _ := os.ReadDir(path) // loadFiles reports any error
 	promoted = slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		_, err := fmt.Sscanf(e.Name(), promotedMarker, &position)
 		return err == nil
@@ -125,8 +127,8 @@ func promotedAt(path string) (position uint64, promoted bool) {
 	return position, promoted
 }
 
-// Handed returns shards from the copy of a process in a Disk.Dir, which that has handed over to an earlier process of this node. These are
-// their epochs since.
+// LoadSwitchedOver loads, from the replica of primary stored in dir, the shards that primary switched over to a
+// previous incarnation of this node. epochs maps each shard to its epoch after the switchover.
 func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
 	if !slices.Contains(StoredReplicas(dir), primary) {
 		return nil, nil
@@ -142,7 +144,7 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 	defer all.Close()
 	found := map[int]replay.Shard{}
 	for _, from := range []map[int]replay.Shard{all.HandedOff, all.Shards} {
-		for n, epoch := range epochs { // the order has no effect
+		for n, epoch := range epochs { // iteration order does not matter
 			if s, ok := from[n]; ok && s.Epoch != 0 && s.Epoch == epoch-1 && found[n].KS == nil {
 				found[n] = replay.Shard{Epoch: epoch, KS: s.KS}
 				delete(from, n)
@@ -152,21 +154,23 @@ func LoadSwitchedOver(dir string, primary topology.IncarnationID, epochs map[int
 	return found, f.close()
 }
 
-// Origins finds the data with which a node has taken shards over, if its process has ended before that was among its own.
+// BaseLoader finds the data that promoted shards started from, by reading the replica files. It is needed if the node
+// stopped before it had checkpointed those shards in its own data directory.
 type BaseLoader struct {
-	Dir      string // Disk.Dir
+	Dir      string // DiskOptions.Dir
 	Logger   *slog.Logger
 	loaded   bool
 	replicas []*replay.State
 }
 
-// Former is persist.Options.Former. The first call reads all copies.
+// Base returns the data of shard n as of epoch, or nil if no replica has it. The caller owns the result. It implements
+// persist.Options.PromotedData. The first call loads all replicas.
 func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 	if !b.loaded {
 		b.loaded = true
 		for _, primary := range StoredReplicas(b.Dir) {
 			if err := b.load(replicaDir(b.Dir, primary)); err != nil {
-				b.Logger.Warn("a copy on the disk cannot be read", "error", err)
+				b.Logger.Warn("cannot load replica from disk", "error", err)
 			}
 		}
 	}
@@ -176,7 +180,8 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 			delete(c.HandedOff, n)
 			return s.KS
 		}
-		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) { // others may have ended before they opened it
+		// Later primaries may have failed before they opened the shard.
+		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) {
 			newest = c.Shards
 		}
 	}
@@ -185,7 +190,8 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 	return ks
 }
 
-// load reads a copy. Only shards count that its owner has given away, unless this node has taken over from that.
+// load reads one replica. Unless the replica was promoted on this node, it keeps only the shards that the primary has
+// handed off.
 func (b *BaseLoader) load(path string) error {
 	until, promoted := promotedAt(path)
 	f, l, err := loadFiles(path, until)
@@ -202,7 +208,7 @@ func (b *BaseLoader) load(path string) error {
 	return errors.Join(err, f.close())
 }
 
-// Close frees what Former has not returned.
+// Close frees the data that Base has not returned.
 func (b *BaseLoader) Close() {
 	for _, c := range b.replicas {
 		c.Close()

@@ -12,10 +12,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// fill gives the partner copies of the shards that it lacks, until it has all of them.
+// fullSync sends the replica the shards that it is missing until it holds all of them, and returns its final inventory.
 func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInventory, error) {
 	for {
-		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
+		// The replica may acquire a shard as soon as it sees the record that the shard has opened, so check for open
+		// shards before requesting its inventory.
 		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
 		r.mgr.opts.Log.Flush()
 		b, err := l.request(ctx, frameGetInventory)
@@ -51,23 +52,25 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 	}
 }
 
-// opened tells whether all shards are open that the directory gives this node.
+// shardsOpen reports whether all shards that the topology assigns to this node are open.
 func (r *remoteReplica) shardsOpen() bool {
 	d := r.mgr.opts.Topology.Load()
 	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool { return d.IsLocal(s.Index) && s.RemotePrimary() != 0 })
 }
 
-// missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
-// does not get all data by the log.
+// missingShards returns the local shards that the replica does not hold. wait is true if more shards are about to open
+// whose data the replica will not receive completely through the log.
 func (r *remoteReplica) missingShards(h shardInventory) (list []*shard.Handle, wait bool) {
 	d := r.mgr.opts.Topology.Load()
 	for i, s := range r.mgr.opts.Shards {
 		a := &d.Assignments[i]
 		s.Call(func(e *engine.Engine) {
 			switch {
-			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !h.importing[i]: // the catalog relies on it when the move ends
+			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !h.importing[i]:
+				// The catalog assumes that in-sync replicas hold the shard once the move commits.
 				wait = true
-			case a.PreferredPrimary != r.id.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly): // whoever has lent it still has what it had
+			case a.PreferredPrimary != r.id.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
+				// The preferred primary still has its data from before the switchover.
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
 					list = append(list, s)
@@ -80,20 +83,21 @@ func (r *remoteReplica) missingShards(h shardInventory) (list []*shard.Handle, w
 	return list, wait
 }
 
-// fillState tells how far a partner is being filled.
+// syncProgress is the progress of a full sync.
 type syncProgress struct {
 	began              time.Time
-	shard              int           // that is being copied
-	keysSent, keysLeft int64         // of the shards before it, and of the rest
-	took               time.Duration // to copy those before it
+	shard              int           // the shard being sent
+	keysSent, keysLeft int64         // keys in the shards already sent, and in the remaining ones
+	took               time.Duration // time spent on the shards already sent
 }
 
-// copyAll gives the partner copies of these shards.
+// sendShards sends snapshots of the given shards to the replica.
 func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards []*shard.Handle) error {
 	defer r.progress.Store(nil)
 	st := syncProgress{began: time.Now()}
 	for i, s := range shards {
-		if err := checkHeadroom(ctx, r, l, shards[i:i+1], false); err != nil { // others may have taken the room
+		// The headroom may have shrunk since the last check.
+		if err := checkHeadroom(ctx, r, l, shards[i:i+1], false); err != nil {
 			return err
 		}
 		st.shard, st.keysLeft = s.Index, 0
@@ -101,7 +105,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			st.keysLeft += s.Engine.Keys.Load()
 		}
 		if r.progress.Store(new(st)); i == 0 {
-			r.mgr.opts.Logger.Info("a partner is given copies of shards", "partner", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
+			r.mgr.opts.Logger.Info("full sync started", "partner", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
 		}
 		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil && !errors.Is(err, shard.ErrGone) {
 			return err
@@ -112,11 +116,12 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 	return nil
 }
 
-// Fills tells how far partners are being filled. Within a shard that is an estimate, by the pace of those before.
+// SyncProgress returns the progress of the running full syncs. Progress within the current shard is estimated from the
+// speed of the previous shards.
 func (mgr *Manager) SyncProgress() (all []cluster.Move) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	for _, replica := range mgr.remote { // the order has no effect
+	for _, replica := range mgr.remote { // iteration order does not matter
 		if st := replica.progress.Load(); st != nil && st.took > 0 {
 			age := time.Since(st.began)
 			more := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)

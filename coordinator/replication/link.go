@@ -14,105 +14,112 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// On a link a frame follows its length (4 bytes, little endian). The owner of the log sends frames of standby, and
-// frameAsk, the partner answers with the others here.
+// Each frame on a link is preceded by its length as a 4-byte little-endian integer. The primary sends the frames of
+// package standby and the requests below. The replica sends frameAck and frameResponse.
 const (
 	lengthBytes = 4
-	// frameAsk asks what the partner has, once it has carried out all frames before.
+	// frameGetInventory requests the replica's shardInventory, after it has applied all earlier frames.
 	frameGetInventory = 64 + iota
-	// frameAck: how many bytes have come, the position up to which the log has (8 bytes each).
+	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each.
 	frameAck
-	// frameHas answers frameAsk, see shards.
+	// frameResponse carries the response to a request.
 	frameResponse
-	// frameWhere asks up to which position the partner has the log from an earlier link; 0: it has nothing of that. The answer is a
-	// frameHas. It goes on from there, unless frameAnew follows: then it forgets what it has.
+	// frameGetPosition requests the log position that the replica reached over an earlier link, or 0 if there was none.
+	// The replica resumes from there unless frameReset follows, which makes it discard its data.
 	frameGetPosition
 	frameReset
-	// frameRecall may come before frameWhere: the partner is back from a rest, and reads the copy that its disk has.
+	// frameReload may precede frameGetPosition. It makes a replica that has restarted gracefully load its data from
+	// disk.
 	frameReload
-	// frameTail and frameInherit have a takeover.Share, and so has the frameHas that answers each.
+	// frameTail and frameMerge carry a failover.Message, as do their responses.
 	frameTail
 	frameMerge
-	// frameRoom asks for how many more bytes the partner has room; the frameHas that answers has 8. frameFree makes it free the copy.
+	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree makes
+	// the replica free its data.
 	frameGetHeadroom
 	frameFree
-	// frameFollowed asks for the epoch of the last directory that the partner has followed (keeper.settled): 8 bytes too.
+	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes; see
+	// diskManager.appliedEpoch.
 	frameGetEpoch
-	// frameHanded is in the files of a copy only: this node has taken the shard whose number follows (4 bytes), as it is there.
+	// frameSwitchedOver appears only in replica files. It records that this node took over a shard in its state at that
+	// point. The shard index follows as 4 bytes.
 	frameSwitchedOver
-	// frameUnsaved asks how many shards of the copy are still to be written to the partner's disk: 8 bytes. With 0 the files were synced, unless appendfsync is no.
+	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
+	// of 0 also means that its files were synced, unless appendfsync is no.
 	frameGetUnsaved
 
 	ackBytes = lengthBytes + 1 + 16
-	// handedBytes is the length of a frameHanded.
+	// switchedOverBytes is the length of a frameSwitchedOver.
 	switchedOverBytes = 1 + 4
-	// maxAnswer bounds frames from the partner.
+	// maxResponse is the maximum size of a frame from the replica.
 	maxResponse = 2 * maxTail
 )
 
 const (
-	// maxUnsent is how many bytes may wait for a partner's socket. With more it is too slow to be one.
+	// maxUnsent is how many bytes may be queued for a replica's socket. A replica that falls further behind is
+	// disconnected.
 	maxUnsent = 256 << 20
-	// softUnsent is from how many bytes on copies of shards wait, so that records need not.
+	// fullSyncUnsentLimit is the queue size above which a full sync pauses, so that log records do not queue behind
+	// snapshot data.
 	fullSyncUnsentLimit = 1 << 20
-	// joinBelow is up to how many bytes a frame's head and body are joined for the sake of one write.
+	// maxCoalescedFrame is the largest frame whose header and body are copied into one buffer to save a write.
 	maxCoalescedFrame = 64 << 10
 )
 
 var (
-	errSlow         = errors.New("the partner is too slow")
-	errUnresponsive = errors.New("the partner does not answer")
-	errClosed       = errors.New("the link was closed")
-	errFrame        = errors.New("the partner has sent a malformed frame")
+	errSlow         = errors.New("replica is too slow")
+	errUnresponsive = errors.New("replica is unresponsive")
+	errClosed       = errors.New("replication link closed")
+	errFrame        = errors.New("malformed frame from replica")
 )
 
-// link is the owner's side of a connection to a partner.
+// replicaLink is the primary's side of a connection to a replica.
 type replicaLink struct {
 	sock      eventloop.SocketWriter
 	log       *changelog.Reader
-	requestMu sync.Mutex // held from a question until its answer
+	requestMu sync.Mutex // held from sending a request until its response arrives
 
 	mu        sync.Mutex
-	cond      sync.Cond // less waits to be sent, or the link is over
-	err       error     // why it is over, nil: it is not
+	cond      sync.Cond // signaled when the queue changes or the link fails
+	err       error     // why the link failed; nil while it is up
 	done      chan struct{}
-	responses chan []byte // answers to frameAsk
+	responses chan []byte // bodies of frameResponse frames
 
-	queue  [][]byte // frames, or parts of them, for the writer
-	unsent int      // bytes of those, and of what it is writing
-	buf    []byte   // memory for small frames
+	queue  [][]byte // frames, or parts of frames, queued for writeLoop
+	unsent int      // bytes queued or being written
+	buf    []byte   // scratch buffer for small frames
 
-	sent          uint64        // bytes of all frames
-	received      uint64        // of those, as the partner says
-	silentTicks   int           // ticks since received has grown
-	slowestAck    int           // the longest silence lately that an answer has ended
-	decayIn       int           // ticks until that counts less
-	position      uint64        // up to which the partner has the log
-	synchronous   bool          // what is safe depends on the partner
-	catchUpTarget uint64        // position that it must have before it counts as in sync
-	caughtUp      chan struct{} // closed once it has that
-	unresponsive  chan struct{} // has an element if it has been silent for too long
+	sent          uint64        // total bytes sent
+	received      uint64        // bytes that the replica has acknowledged
+	silentTicks   int           // ticks since received last grew
+	slowestAck    int           // longest recent wait for an acknowledgement, in ticks
+	decayIn       int           // ticks until slowestAck is halved
+	position      uint64        // log position that the replica has acknowledged
+	synchronous   bool          // the commit position waits for this replica
+	catchUpTarget uint64        // position that the replica must reach to count as in sync
+	caughtUp      chan struct{} // closed when it reaches catchUpTarget
+	unresponsive  chan struct{} // signaled when the replica has been silent for too long
 
 }
 
-// newLink returns a link to a partner, which gets nothing yet, see start.
+// newLink returns a link to a replica. No records are sent until start is called.
 func newLink(sock net.Conn) *replicaLink {
 	l := &replicaLink{sock: eventloop.NewSocketWriter(sock), done: make(chan struct{}), responses: make(chan []byte, 1), caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1)}
 	l.cond.L = &l.mu
 	return l
 }
 
-// ended implements taker.
+// onClose implements linkReader.
 func (l *replicaLink) onClose(reason error) { l.fail(reason) }
 
-// fail ends the link.
+// fail closes the link with the given error. Only the first error is kept.
 func (l *replicaLink) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failLocked(err)
 }
 
-// failed is fail for those who hold the mutex.
+// failLocked is like fail, but the caller must hold l.mu.
 func (l *replicaLink) failLocked(err error) {
 	if l.err != nil {
 		return
@@ -123,7 +130,7 @@ func (l *replicaLink) failLocked(err error) {
 	l.cond.Broadcast()
 }
 
-// records gets the log's records. It is a changelog reader's, so event loops call it.
+// onRecords is the callback of the link's log reader. It runs on event loops, so it must not block.
 func (l *replicaLink) onRecords(r *changelog.Reader, records []byte, end uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,8 +141,8 @@ func (l *replicaLink) onRecords(r *changelog.Reader, records []byte, end uint64)
 	l.send(standby.AppendRecordsHeader(head[:lengthBytes], end), records, false)
 }
 
-// send sends a frame, whose head has room for the length. own tells that nobody changes body any more. The caller holds
-// the mutex.
+// send sends a frame. head must start with space for the length prefix. owned means that body will not be modified, so
+// it can be queued without copying. The caller must hold l.mu.
 func (l *replicaLink) send(head, body []byte, owned bool) {
 	size := len(head) + len(body)
 	switch {
@@ -156,7 +163,7 @@ func (l *replicaLink) send(head, body []byte, owned bool) {
 	l.write(body, owned)
 }
 
-// write gives bytes to the socket, as far as it takes them at once, and the rest to the writer.
+// write writes as much of b as the socket accepts without blocking, and queues the rest for writeLoop.
 func (l *replicaLink) write(b []byte, owned bool) {
 	if l.unsent == 0 {
 		n, err := l.sock.TryWrite(b)
@@ -172,7 +179,7 @@ func (l *replicaLink) write(b []byte, owned bool) {
 		b = bulk.Append(nil, b)
 	}
 	if l.unsent += len(b); len(l.queue) == 0 {
-		l.cond.Broadcast() // also the writer waits for it
+		l.cond.Broadcast() // wakes writeLoop
 	}
 	l.queue = append(l.queue, b)
 }
@@ -188,14 +195,14 @@ func (l *replicaLink) Send(frame []byte) error {
 	return l.err
 }
 
-// Add implements standby.Link.
+// Enqueue implements standby.Link.
 func (l *replicaLink) Enqueue(frame []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.send(make([]byte, lengthBytes), frame, true)
 }
 
-// writer writes what the socket has not taken at once, until the link is over.
+// writeLoop writes queued data to the socket until the link fails.
 func (l *replicaLink) writeLoop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -218,7 +225,7 @@ func (l *replicaLink) writeLoop() {
 	}
 }
 
-// take implements taker: it takes the partner's answers.
+// onData implements linkReader. It handles the replica's acknowledgements and responses.
 func (l *replicaLink) onData(_ *eventloop.Conn, b []byte) (used int, err error) {
 	position := uint64(0)
 	for len(b)-used >= lengthBytes {
@@ -238,7 +245,7 @@ func (l *replicaLink) onData(_ *eventloop.Conn, b []byte) (used int, err error) 
 			select {
 			case l.responses <- append([]byte(nil), body[1:]...):
 			default:
-				return 0, errFrame // nobody has asked
+				return 0, errFrame // unsolicited response
 			}
 		default:
 			return 0, errFrame
@@ -250,7 +257,8 @@ func (l *replicaLink) onData(_ *eventloop.Conn, b []byte) (used int, err error) 
 	return used, nil
 }
 
-// acked notes how far the partner is, and returns up to where it makes the log safe.
+// onAck records an acknowledgement. It returns the position that may now be committed, or 0 if the link is
+// asynchronous.
 func (l *replicaLink) onAck(received, position uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -267,8 +275,8 @@ func (l *replicaLink) onAck(received, position uint64) uint64 {
 	return l.position
 }
 
-// silent counts a tick, and tells follow if the partner has been silent for too long. suspected: gossip suspects that it is
-// down, or its machine acknowledges no packets.
+// checkLiveness is called on every tick, and signals l.unresponsive if the replica has been silent for too long.
+// suspected is true if gossip suspects the replica or its machine is not acknowledging packets.
 func (l *replicaLink) checkLiveness(suspected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -284,29 +292,33 @@ func (l *replicaLink) checkLiveness(suspected bool) {
 		limit = min(max(suspectedTimeoutTicks, 3*l.slowestAck), maxTimeoutTicks)
 	}
 	if l.silentTicks++; l.silentTicks > limit {
-		l.silentTicks, l.slowestAck, l.decayIn = 0, limit, slowAckHalfLife // if it answers after all it is given more time
+		// Allow more time in future, in case it recovers.
+		l.silentTicks, l.slowestAck, l.decayIn = 0, limit, slowAckHalfLife
 		select {
 		case l.unresponsive <- struct{}{}:
-		default: // nobody has listened since the last time, as Send waits for the partner
+		default: // the previous signal was not consumed, because Send is blocked on the replica
 			l.failLocked(errUnresponsive)
 		}
 	}
 }
 
-// How many ticks a partner may be silent while it has something to acknowledge: maxSilence if it is suspected to be down,
-// but three times as long as it has needed lately, as on a busy machine; maxBusySilence at most, and if it is not suspected. Bytes
-// count, not records: a large value takes long. Ticks count, not time: this node may have stood still itself.
+// These constants limit how many ticks a replica may go without acknowledging outstanding data. A replica that is not
+// suspected to be down gets maxTimeoutTicks. A suspected one gets suspectedTimeoutTicks or three times its slowest
+// recent acknowledgement, whichever is longer, up to maxTimeoutTicks. That allows for busy machines.
+//
+// Progress is measured in bytes, not records, because a large value takes a long time to send. Time is measured in
+// ticks, because this node may itself have been paused.
 const (
 	suspectedTimeoutTicks = 3
 	maxTimeoutTicks       = 15
-	// slowFor is after how many ticks a slow answer counts half.
+	// slowAckHalfLife is the number of ticks after which the slowest recent acknowledgement counts half as much.
 	slowAckHalfLife = 300
 )
 
-// paid is in the place of link.owed once the partner has had that.
+// targetReached is stored in replicaLink.catchUpTarget once the replica has reached the target.
 const targetReached = math.MaxUint64
 
-// pay tells gate when the partner has what it must. The caller holds the mutex.
+// checkCaughtUp unblocks makeSynchronous once the replica has reached catchUpTarget. The caller must hold l.mu.
 func (l *replicaLink) checkCaughtUp() {
 	if l.position >= l.catchUpTarget && l.catchUpTarget != targetReached {
 		l.catchUpTarget = targetReached
@@ -314,7 +326,8 @@ func (l *replicaLink) checkCaughtUp() {
 	}
 }
 
-// gate makes the log safe only as far as the partner has it, and returns once it has all that was ever safe.
+// makeSynchronous makes the log's commit position wait for this replica. It returns once the replica holds everything
+// that may already have been committed.
 func (l *replicaLink) makeSynchronous(log *changelog.Log) error {
 	l.log.SetRemote(true)
 	log.Barrier(func(position uint64) {
@@ -333,7 +346,7 @@ func (l *replicaLink) makeSynchronous(log *changelog.Log) error {
 	}
 }
 
-// release ends what gate has begun. The partner goes on to get the log.
+// makeAsynchronous undoes makeSynchronous. The replica continues to receive the log.
 func (l *replicaLink) makeAsynchronous(log *changelog.Log) {
 	l.log.SetRemote(false)
 	log.Barrier(func(position uint64) {
@@ -348,35 +361,35 @@ func (l *replicaLink) makeAsynchronous(log *changelog.Log) {
 	}
 }
 
-// gating tells whether output waits for the partner.
+// isSynchronous reports whether commits wait for the replica.
 func (l *replicaLink) isSynchronous() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.synchronous
 }
 
-// has returns up to where the partner has the log.
+// ackedPosition returns the log position that the replica has acknowledged.
 func (l *replicaLink) ackedPosition() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.position
 }
 
-// acknowledged returns how many bytes the partner has got, and whether more were sent.
+// ackedBytes returns the number of bytes that the replica has acknowledged, and whether more are outstanding.
 func (l *replicaLink) ackedBytes() (received uint64, outstanding bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.received, l.received < l.sent
 }
 
-// why returns why the link is over, nil: it is not.
+// cause returns the error that closed the link, or nil if it is still up.
 func (l *replicaLink) cause() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// askNumber is ask for an answer of 8 bytes.
+// requestUint64 is like request, for a response that is a little-endian uint64.
 func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, error) {
 	b, err := l.request(ctx, frame)
 	switch {
@@ -388,7 +401,8 @@ func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, er
 	return binary.LittleEndian.Uint64(b), nil
 }
 
-// ask sends a frame and returns the answer. If ctx ends first, or a partner that output waits for is silent, the link is of no use any more.
+// request sends a frame and waits for the response. The link fails if ctx is done first, or if a synchronous replica
+// becomes unresponsive.
 func (l *replicaLink) request(ctx context.Context, frame ...byte) ([]byte, error) {
 	l.requestMu.Lock()
 	defer l.requestMu.Unlock()

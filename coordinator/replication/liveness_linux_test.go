@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// A partner whose machine does not even acknowledge packets is dropped as early as one that gossip suspects. One that only does not read is not.
+// A replica whose machine does not acknowledge packets is removed as quickly as one that gossip suspects. A replica
+// that has merely stopped reading is not.
 func TestUnreachableMachine(t *testing.T) {
 	p := newPair(t, 0)
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -40,22 +41,22 @@ func TestUnreachableMachine(t *testing.T) {
 		return len(l.unresponsive) > 0
 	}
 	if l.Enqueue([]byte{frameGetInventory}); dropped() {
-		t.Fatal("a partner that is busy is dropped")
+		t.Fatal("a busy replica was removed")
 	}
 	l.silentTicks = 0
 	raw, _ := remote.SyscallConn()
-	_ = raw.Control(func(fd uintptr) { // a filter that lets no packet through
+	_ = raw.Control(func(fd uintptr) { // attach a filter that drops all packets
 		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}})
 	})
 	if err != nil {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
 	l.Enqueue([]byte{frameGetInventory})
-	if p.until("the system sends again", func() bool { return eventloop.Retransmitting(l.sock) }); !dropped() {
-		t.Error("it is waited for")
+	if p.until("the kernel to retransmit", func() bool { return eventloop.Retransmitting(l.sock) }); !dropped() {
+		t.Error("the unreachable replica was not removed")
 	}
-	l.synchronous = false // it is dropped, and would go on to get the log
-	p.until("the link is given up, so that another one is dialled", func() bool {
+	l.synchronous = false // after removal, the replica would continue to receive the log
+	p.until("the link to fail, so that it is redialed", func() bool {
 		o.tick()
 		return l.cause() != nil
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
+// A replica that was wrongly suspected, for example on a busy machine, gets a longer timeout afterwards, up to a limit.
 func TestAdaptiveTimeout(t *testing.T) {
 	l := &replicaLink{synchronous: true, catchUpTarget: targetReached, unresponsive: make(chan struct{}, 1)}
 	dropped := func(suspected bool) (ticks int) {
@@ -23,50 +23,51 @@ func TestAdaptiveTimeout(t *testing.T) {
 	}
 	for i, want := range []int{suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1} {
 		if got := dropped(true); got != want {
-			t.Errorf("%d: it is dropped after %d ticks, not %d", i, got, want)
+			t.Errorf("%d: removed after %d ticks, want %d", i, got, want)
 		}
 	}
-	for range 10 * slowAckHalfLife { // it answers at once
+	for range 10 * slowAckHalfLife { // a long period without delays
 		l.checkLiveness(true)
 	}
 	if got := dropped(true); got != suspectedTimeoutTicks+1 {
-		t.Errorf("much later: after %d ticks", got)
+		t.Errorf("after the timeout should have decayed: removed after %d ticks", got)
 	}
 	if got := dropped(false); got != maxTimeoutTicks+1 {
-		t.Errorf("not suspected: after %d ticks", got)
+		t.Errorf("not suspected: removed after %d ticks", got)
 	}
 }
 
-// What waits for a partner that reads nothing is bounded: then the link ends. Whoever sends records never waits for it.
+// The queue for a replica that does not read is bounded, and the link fails at the limit. Senders never block.
 func TestUnsentIsBounded(t *testing.T) {
 	ours, remote := net.Pipe()
 	defer remote.Close()
 	l, frame := newLink(ours), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
-			t.Fatalf("%d bytes wait", sent)
+			t.Fatalf("%d bytes are queued", sent)
 		}
 		l.Enqueue(frame)
 	}
 	if !errors.Is(l.cause(), errSlow) || l.queue != nil {
-		t.Errorf("the link has ended by %v, and keeps %d buffers", l.cause(), len(l.queue))
+		t.Errorf("the link failed with %v and still holds %d buffers", l.cause(), len(l.queue))
 	}
 }
 
-// A link may end for silence, as when a partner takes too long to agree to an exchange of roles. Then there is another one.
+// A link can fail with errUnresponsive, for example when a replica is too slow to catch up for a switchover. A new link
+// must then be opened.
 func TestUnresponsiveLinkIsRedialed(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
-	p.until("it is in sync by another link", func() bool { return p.links.Load() > 1 && p.synced() })
+	p.until("the replica to sync over a new link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
-// A partner that falls silent while it is asked, or given a shard, is dropped as at any other time.
+// A replica that becomes unresponsive during a request or a full sync is removed as it would be at any other time.
 func TestUnresponsiveDuringRequest(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	p.mute.Store(true)
 	defer p.mute.Store(false)
@@ -76,30 +77,31 @@ func TestUnresponsiveDuringRequest(t *testing.T) {
 	p.topo.Advance(&d)
 	p.primary.ApplyTopology(&d)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
-	p.until("it is asked", func() bool {
+	p.until("a request to be in flight", func() bool {
 		idle := l.requestMu.TryLock()
 		if idle {
 			l.requestMu.Unlock()
 		}
 		return !idle
 	})
-	p.until("it is dropped", func() bool {
+	p.until("the replica to be removed", func() bool {
 		p.primary.Tick()
 		return !p.synced()
 	})
 }
 
-// A new link leaves the partner's copy alone until that has followed the owner's directory: it may have shards to take from there.
+// A new link does not touch the replica's data until the replica has applied the primary's topology, because it may
+// still have to take shards from that data.
 func TestLinkWaitsForTopology(t *testing.T) {
 	p := newPair(t, 0)
 	d := *p.topo.Load()
 	d.Epoch++
 	p.topo.Advance(&d)
 	p.primary.ApplyTopology(&d)
-	p.until("there is a link", func() bool { return p.replica.findLocal(1) != nil })
+	p.until("a link to open", func() bool { return p.replica.findLocal(1) != nil })
 	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
-		t.Fatal("the link has begun")
+		t.Fatal("the link started too early")
 	}
 	p.replica.releaseUnneeded(&d)
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 }

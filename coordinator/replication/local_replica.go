@@ -19,44 +19,46 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// maxBehind is how many bytes of frames may wait to be carried out. With more the link is not read.
+// maxApplyQueue is how many bytes of frames may be queued for applying. Beyond that, reading from the link is paused.
 const maxApplyQueue = 64 << 20
 
-// drainAfter is after what time the link is not read, if frames keep on coming while somebody waits until all are carried out.
+// drainPauseDelay is how long a caller of whenApplied waits for the queue to drain before reading from the link is
+// paused.
 const drainPauseDelay = 20 * time.Millisecond
 
-// errDiffers: a slot is not what it is at the owner, by a defect.
-var errDiverged = errors.New("it differs from the original")
+// errDiverged means that a slot's digest differs from the primary's, which indicates a bug.
+var errDiverged = errors.New("replica has diverged from the primary")
 
-// copied is the copy of another process's shards that this node keeps. What has come is acknowledged at once. A few records
-// are carried out at once too, the rest by a goroutine.
+// localReplica is this node's replica of another node's shards, tied to one incarnation of that node. It acknowledges
+// frames as soon as they arrive. Small batches of records are applied inline, and everything else is queued for a
+// goroutine.
 type localReplica struct {
 	mgr            *Manager
 	primary        topology.Replica
 	sock           eventloop.SocketWriter
-	disconnectedAt atomic.Pointer[time.Time] // when its link ended, nil: it has not
-	// failed is why it is of no use, nil: it is of use.
+	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
+	// failed holds the error that made the replica unusable, or nil.
 	failed atomic.Pointer[error]
 
 	mu sync.Mutex
 
-	standby    *standby.Standby                // of the goroutine, while busy
-	standbyRef atomic.Pointer[standby.Standby] // the same, for whoever asks how much memory it takes
+	standby    *standby.Standby                // owned by the apply goroutine while applying is set
+	standbyRef atomic.Pointer[standby.Standby] // the same value, for memory accounting without the lock
 	disk       diskState
 	tail       backlog
 
-	resumePosition uint64 // up to where it had the log by an earlier link
-	closed         bool   // it was taken or dropped: nothing is acknowledged any more
-	frozen         bool   // its owner is dead: nothing is acknowledged any more either
-	partialBytes   int    // bytes of a frame that has not come whole
+	resumePosition uint64 // log position reached over an earlier link
+	closed         bool   // promoted or dropped; nothing more is acknowledged
+	frozen         bool   // the primary has failed; nothing more is acknowledged
+	partialBytes   int    // bytes received of an incomplete frame
 
 	queue        [][]byte
-	queuedBytes  int // of those, and of what the goroutine has
+	queuedBytes  int // includes the frames that are being applied
 	applying     bool
-	waiters      int       // by so many calls of with
-	waitingSince time.Time // when the first of them came
+	waiters      int       // number of callers blocked in whenApplied
+	waitingSince time.Time // when the first of them started waiting
 	idle         sync.Cond
-	paused       *eventloop.Conn // nil: the link is read
+	paused       *eventloop.Conn // non-nil while reading from the link is paused
 
 	received uint64
 	position uint64
@@ -76,7 +78,8 @@ func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *loc
 	return c
 }
 
-// take implements taker.
+// onData implements linkReader. It writes the complete frames to disk, acknowledges them, and then applies or queues
+// them.
 func (c *localReplica) onData(conn *eventloop.Conn, in []byte) (used int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +99,7 @@ func (c *localReplica) onData(conn *eventloop.Conn, in []byte) (used int, err er
 	c.received += uint64(len(in) - c.partialBytes)
 	c.partialBytes = len(in) - used
 	ackErr := c.acknowledge()
-	for b := range splitFrames(in) { // also if the link is broken: the next one goes on after them
+	for b := range splitFrames(in) { // even if the ack failed, because the next link resumes after these frames
 		if err := c.applyOrQueue(b); err != nil {
 			c.failed.Store(&err)
 			return 0, err
@@ -112,7 +115,7 @@ func (c *localReplica) onData(conn *eventloop.Conn, in []byte) (used int, err er
 	return used, nil
 }
 
-// frames returns the whole frames that in begins with, without their lengths.
+// splitFrames iterates over the complete frames at the start of in, without their length prefixes.
 func splitFrames(in []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for len(in) >= lengthBytes {
@@ -125,7 +128,7 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 	}
 }
 
-// acknowledge tells the owner how much has come.
+// acknowledge sends the primary the number of bytes received and the replica's log position.
 func (c *localReplica) acknowledge() error {
 	b := binary.LittleEndian.AppendUint32(c.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), c.received)
@@ -134,7 +137,7 @@ func (c *localReplica) acknowledge() error {
 	return err
 }
 
-// carryOut carries out a frame, now or later. The caller holds the mutex.
+// applyOrQueue applies a frame inline if possible, and otherwise queues it. The caller must hold c.mu.
 func (c *localReplica) applyOrQueue(b []byte) error {
 	if !c.applying {
 		if done, err := c.standby.TryApplyInline(b); done || err != nil {
@@ -148,7 +151,7 @@ func (c *localReplica) applyOrQueue(b []byte) error {
 	return nil
 }
 
-// work carries out the frames that wait.
+// applyQueued applies queued frames until the queue is empty. It runs on its own goroutine.
 func (c *localReplica) applyQueued() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +162,7 @@ func (c *localReplica) applyQueued() {
 		for _, b := range frames {
 			size += len(b)
 			if err := c.applyFrame(b); err != nil {
-				c.failed.Store(&err) // a standby with an error takes no more
+				c.failed.Store(&err) // a failed standby rejects all further frames
 				c.sock.Disconnect()
 			}
 		}
@@ -174,7 +177,8 @@ func (c *localReplica) applyQueued() {
 	c.idle.Broadcast()
 }
 
-// collect frees some of what the owner has deleted, unless the copy is in use, and tells whether there is more.
+// collect frees some of the values that the primary has deleted, and reports whether more remain. It does nothing if
+// the replica is in use.
 func (c *localReplica) collect() (more bool) {
 	if !c.mu.TryLock() {
 		return false
@@ -183,10 +187,10 @@ func (c *localReplica) collect() (more bool) {
 	return !c.applying && !c.closed && c.standby.Collect()
 }
 
-// goOn makes the copy of an earlier link this one's, as far as that had come.
+// resumeFrom takes over the data, position and files of prev, the replica that was fed by an earlier link.
 func (c *localReplica) resumeFrom(prev *localReplica) {
 	if !prev.stop() {
-		return // it was taken
+		return // already promoted or dropped
 	}
 	if prev.failed.Load() != nil {
 		prev.free()
@@ -198,7 +202,7 @@ func (c *localReplica) resumeFrom(prev *localReplica) {
 	c.disk = prev.disk
 }
 
-// tell sends a frameHas. If the link is broken the copy is of use all the same.
+// respond sends a frameResponse. If the write fails, it closes the link, but the replica stays usable.
 func (c *localReplica) respond(body []byte) {
 	out := binary.LittleEndian.AppendUint32(nil, uint32(len(body)+1))
 	if _, err := c.sock.Write(append(append(out, frameResponse), body...)); err != nil {
@@ -239,37 +243,37 @@ func (c *localReplica) applyFrame(b []byte) error {
 			return nil
 		}
 	}
-	done, err := c.standby.TryApplyInline(b) // without other goroutines, which would have to wake for a few records
+	done, err := c.standby.TryApplyInline(b) // avoids waking other goroutines for a few records
 	if !done && err == nil {
 		err = c.standby.Apply(b)
 	}
 	if err != nil {
 		return err
 	}
-	if c.standby.Diverged.Load() { // it is filled anew
+	if c.standby.Diverged.Load() { // the primary will perform a full sync
 		return errDiverged
 	}
 	return nil
 }
 
-// ended implements taker. The copy stays.
+// onClose implements linkReader. The replica keeps its data.
 func (c *localReplica) onClose(error) {
 	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
-		c.mgr.opts.Logger.Error("the copy of another node's shards is of no use: that node fills it anew", "member", c.primary.Member, "error", *err)
+		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "member", c.primary.Member, "error", *err)
 	}
 	now := time.Now()
 	c.disconnectedAt.Store(&now)
 	c.sock.Disconnect()
 }
 
-// endedFor tells whether the link has ended so long ago.
+// disconnectedFor reports whether the link has been closed for at least d.
 func (c *localReplica) disconnectedFor(d time.Duration) bool {
 	t := c.disconnectedAt.Load()
 	return t != nil && time.Since(*t) >= d
 }
 
-// stop ends the copy once all that has come is carried out, and tells whether it had not ended before. Nothing is
-// acknowledged any more.
+// stop closes the link and waits until all received frames have been applied. Nothing is acknowledged afterwards. It
+// returns false if the replica was already stopped.
 func (c *localReplica) stop() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -282,7 +286,8 @@ func (c *localReplica) stop() bool {
 	return !wasClosed
 }
 
-// with calls f with the mutex held, once all that has come is carried out. It returns false instead if the copy is over.
+// whenApplied waits until all received frames have been applied, and then calls f with c.mu held. If the replica has
+// been stopped, it returns false without calling f.
 func (c *localReplica) whenApplied(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -298,7 +303,7 @@ func (c *localReplica) whenApplied(f func()) bool {
 	return !c.closed
 }
 
-// freeze ends the link of a copy whose owner was taken over from; false: the copy is over.
+// freeze closes the link to a primary that has been failed over. It returns false if the replica has been stopped.
 func (c *localReplica) freeze() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -307,11 +312,12 @@ func (c *localReplica) freeze() bool {
 	return !c.closed
 }
 
-// hand returns copies of shards once all that has come is carried out, and goes on without them.
+// extractShards waits until all received frames have been applied, and then removes the given shards from the replica
+// and returns them. Replication of the other shards continues.
 func (c *localReplica) extractShards(shards []int) (all map[int]replay.Shard, err error) {
 	all = map[int]replay.Shard{}
 	c.whenApplied(func() {
-		var note []byte // the owner's log says so too, but that may never come
+		var note []byte // the primary logs the switchover too, but that record may never arrive
 		defer func() { diskManager{c.mgr}.write(c, note, false) }()
 		for _, n := range shards {
 			var extracted replay.Shard
@@ -328,46 +334,49 @@ func (c *localReplica) extractShards(shards []int) (all map[int]replay.Shard, er
 	return all, err
 }
 
-// part frees the copies of shards that their owner has given away, once this node has taken those that it was to have.
+// dropMovedShards frees the shards that the primary no longer owns in d. This node must already have extracted the
+// shards that d assigns to it.
 func (c *localReplica) dropMovedShards(d *topology.Topology) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.applying { // this is not worth a pause of the link, as with would make
+	for c.applying { // not whenApplied, because this is not worth pausing the link for
 		c.idle.Wait()
 	}
 	if !c.closed {
 		c.standby.FreeHandedOff(func(n int) uint64 {
 			a := d.Assignments[n]
 			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.primary.IncarnationID && replicates(d, a.Primary) {
-				return a.Epoch - 1 // see passedOn
+				return a.Epoch - 1 // see baseFromOtherReplica
 			}
 			return a.Epoch
 		})
 	}
 }
 
-// drop ends the copy, and frees it.
+// drop stops the replica and frees it.
 func (c *localReplica) drop() {
 	if c.stop() {
 		c.free()
 	}
 }
 
-// free frees a copy that has stopped. Its files stay.
+// free releases the memory of a stopped replica. Its files stay on disk.
 func (c *localReplica) free() {
 	c.standby.Close()
 	if err := c.disk.files.close(); err != nil {
-		c.mgr.opts.Logger.Warn("the end of a copy may not be on the disk", "member", c.primary.Member, "error", err)
+		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "member", c.primary.Member, "error", err)
 	}
 }
 
-// has tells what a partner has: the epochs of shards whose data it has, and which of them are arriving.
+// shardInventory describes what a replica holds: the epoch of each complete shard, and the shards that are still being
+// imported.
 type shardInventory struct {
 	epochs    map[int]uint64
 	importing map[int]bool
 }
 
-// encodeHas returns the shards with their epochs, 8 bytes each, and 0 for those that are arriving.
+// encodeInventory encodes a replica's shards as pairs of 8-byte shard index and epoch. Shards that are being imported
+// have epoch 0.
 func encodeInventory(s *standby.Standby) (b []byte) {
 	epochs := s.Epochs()
 	for _, n := range slices.Sorted(maps.Keys(epochs)) {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A long answer, which the socket takes in parts, comes whole although records are acknowledged meanwhile.
+// A long response that the socket accepts in parts arrives intact, even while acknowledgements are being sent.
 func TestLongResponse(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -40,7 +40,7 @@ func TestLongResponse(t *testing.T) {
 	select {
 	case got := <-l.responses:
 		if !bytes.Equal(got, response) {
-			t.Error("acknowledgements are inside the answer")
+			t.Error("acknowledgements were interleaved with the response")
 		}
 	case <-l.done:
 		t.Error(l.cause())

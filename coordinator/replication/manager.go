@@ -23,7 +23,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Catalog is what the cluster agrees on about the copies of this node's log. See cluster.Cluster.
+// Catalog is the subset of cluster.Cluster that records this node's in-sync set and its switchovers.
 type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
 	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
@@ -31,73 +31,76 @@ type Catalog interface {
 	Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error
 }
 
-// Options make Partners.
+// Options configures a Manager.
 type Options struct {
 	Catalog  Catalog
 	Log      *changelog.Log
 	Topology *topology.Store
 	Shards   []*shard.Handle
-	// Wake makes all append to Log who have something to say there.
+	// EnableLog makes the node's shards and transactions start appending to Log, if they do not already.
 	EnableLog func(context.Context) error
-	// Dial opens a link to a member.
+	// Dial opens a replication link to a member.
 	Dial func(ctx context.Context, m *topology.Member) (net.Conn, error)
-	// Links starts the driver whose only loop reads the links. Its handler is a Handler.
+	// NewDriver starts the single-loop driver that reads the replication links. The driver must use Handler.
 	NewDriver func() eventloop.Driver
-	// Load is that of shard.Copy.
+	// CommandCount returns the number of commands served. A full sync slows down while it rises.
 	CommandCount func() uint64
-	// Outcomes returns the sagas that have committed on this node and may still be asked for.
+	// Outcomes returns the transactions that have committed on this node and that other nodes may still ask about.
 	Outcomes func() []changelog.Saga
-	// Suspected tells whether gossip suspects that a member is down.
+	// Suspected reports whether gossip suspects that a member is down.
 	Suspected func(topology.MemberNumber) bool
 	Memory    Memory
-	// Alone tells whether this node reaches no other one.
+	// Isolated reports whether this node cannot reach any other node.
 	Isolated   func() bool
 	Disk       DiskOptions
 	Logger     *slog.Logger
-	RetryDelay time.Duration // 0: firstRetry
+	RetryDelay time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
 }
 
-// Partners are those who have copies of this node's shards, and the copies that it has of others'.
+// Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
+// replicas of other primaries.
 type Manager struct {
 	opts   Options
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	driver func() eventloop.Driver // reads them, and is started by the first
+	driver func() eventloop.Driver // reads the links; started on first use
 
 	driverStarted atomic.Bool
 	counters
 	backlog backlog
-	// swap is held while a copy is taken, or goes over to another link.
+	// swapMu is held while a local replica is promoted or moved to a new link.
 	swapMu sync.Mutex
 
 	mu       sync.Mutex
-	remote   map[topology.Replica]*remoteReplica      // who get this node's log
-	local    map[topology.IncarnationID]*localReplica // of others' logs
-	retained map[int]retainedShard                    // shards that this node has handed over
-	// partedBytes is what updateAccounts has charged for parted.
+	remote   map[topology.Replica]*remoteReplica      // the replicas of this node
+	local    map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
+	retained map[int]retainedShard                    // shards that this node has switched over
+	// retainedBytes is the memory that updateAccounts has charged for retained.
 	retainedBytes int64
-	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
+	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is not
+	// trimmed while there are any.
 	restarting map[topology.MemberNumber]topology.IncarnationID
-	// followed is the last directory that Follow got. The node has taken all that this gives it.
+	// applied is the last topology passed to ApplyTopology. The node has already promoted every shard that it assigns
+	// here.
 	applied *topology.Topology
 }
 
-// tally counts how copies came to what they have.
+// counters counts how replicas were brought up to date, and the reads that they served.
 type counters struct {
-	fullSyncs atomic.Uint64 // shards of this node that were copied to a partner
-	reused    atomic.Uint64 // copies that began with what this node had as their owner
-	resumed   atomic.Uint64 // links that went on from where a partner was
-	expired   atomic.Uint64 // links that could not
-	reads     atomic.Uint64 // see Peek
+	fullSyncs atomic.Uint64 // shards sent to a replica by full sync
+	reused    atomic.Uint64 // replicated shards that started from data already on this node
+	resumed   atomic.Uint64 // links that resumed from the replica's position
+	expired   atomic.Uint64 // links that could not resume because the backlog was too short
+	reads     atomic.Uint64 // reads served by Peek
 }
 
-// Stats returns the present figures.
+// Stats returns the current counter values.
 func (c *counters) Stats() session.ReplicationStats {
 	return session.ReplicationStats{FullSyncs: c.fullSyncs.Load(), Adopted: c.reused.Load(), Resumed: c.resumed.Load(), ResumeFailures: c.expired.Load(), ReplicaReads: c.reads.Load()}
 }
 
-// New returns Partners that have no links yet.
+// New returns a Manager. It opens no links until ApplyTopology is called.
 func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
 	p := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{}, local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
@@ -121,7 +124,8 @@ func (mgr *Manager) Loops() []eventloop.PostFunc {
 	return eventloop.Loops(mgr.driver())
 }
 
-// Stop ends all links, and frees the copies. Nothing that waits for a partner may leave the node after that.
+// Stop closes all links and frees the local replicas. The node must send no output after this, because commits no
+// longer wait for replicas.
 func (mgr *Manager) Stop() {
 	mgr.cancel()
 	mgr.mu.Lock()
@@ -132,7 +136,7 @@ func (mgr *Manager) Stop() {
 	}
 	mgr.retained = nil
 	mgr.mu.Unlock()
-	for _, c := range replicas { // the order has no effect
+	for _, c := range replicas { // iteration order does not matter
 		c.drop()
 	}
 	mgr.wg.Wait()
@@ -141,26 +145,28 @@ func (mgr *Manager) Stop() {
 	}
 }
 
-// Follow gives the log to those who are to have it by a directory, and frees copies that are not needed. Calls must not
-// overlap.
+// ApplyTopology starts and stops replicating to other nodes as d requires, and frees local replicas that are no longer
+// needed. Calls must not overlap.
 func (mgr *Manager) ApplyTopology(d *topology.Topology) {
 	mgr.selectReplicas(d)
 	mgr.releaseUnneeded(d)
 }
 
-// Sever ends the links of a process that is no member any more. Call it before its shards close: the log says so, and a partner that has not heard yet
-// that it takes over would drop them from its copy.
+// CloseLinks closes the links to this node's replicas when its incarnation is no longer a member. Call it before
+// closing shards. Closing is logged, and a replica that does not yet know of its promotion would apply that record and
+// drop the data.
 func (mgr *Manager) CloseLinks() {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	for _, replica := range mgr.remote { // the order has no effect
+	for _, replica := range mgr.remote { // iteration order does not matter
 		if l := replica.link.Load(); l != nil {
 			l.fail(errClosed)
 		}
 	}
 }
 
-// choose begins to give the log to new partners. Those who are not to have it any more keep it until the others have all.
+// selectReplicas starts replicating to the nodes that d calls for. Replicas that are no longer wanted are kept until
+// their replacements are in sync.
 func (mgr *Manager) selectReplicas(d *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
@@ -172,7 +178,7 @@ func (mgr *Manager) selectReplicas(d *topology.Topology) {
 		m := d.Member(n)
 		return m == nil || !m.Restarting && m.IncarnationID == prev || !wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
-	for at, permanent := range wanted { // the order has no effect
+	for at, permanent := range wanted { // iteration order does not matter
 		m, replica := d.Member(at.Member), mgr.remote[at]
 		if m.Restarting {
 			mgr.restarting[at.Member] = at.IncarnationID
@@ -194,7 +200,8 @@ func (mgr *Manager) selectReplicas(d *topology.Topology) {
 	}
 }
 
-// wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
+// wantedReplicas returns the nodes that should receive this node's log. The value is false for a node that only
+// receives it for a switchback. For each unreachable replica, the next node in the ring is included as well.
 func wantedReplicas(d *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
 	wanted := map[topology.Replica]bool{}
 	if d.LocalMember() == nil {
@@ -219,7 +226,7 @@ func wantedReplicas(d *topology.Topology, remote map[topology.Replica]*remoteRep
 	return wanted
 }
 
-// ended forgets a partner.
+// removeReplica forgets a replica whose goroutine has finished, and selects replicas again.
 func (mgr *Manager) removeReplica(replica *remoteReplica) {
 	mgr.mu.Lock()
 	delete(mgr.remote, replica.id)
@@ -229,26 +236,28 @@ func (mgr *Manager) removeReplica(replica *remoteReplica) {
 	}
 }
 
-// keptFor is how long a copy is kept whose link has ended, and that the catalog does not count. It may be about to.
+// disconnectedRetention is how long a disconnected local replica is kept although the catalog does not list it as in
+// sync. The catalog may be about to do so.
 const disconnectedRetention = 10 * time.Second
 
-// recalledFor is how long a copy is kept that is takeover.Recalled: far longer than two takeovers take.
+// outcomeRetention is how long a replica is kept for its transaction outcomes; see failover.HoldsOutcomes. It is far
+// longer than two failovers take.
 const outcomeRetention = time.Minute
 
-// tidy frees what is not needed by a new directory.
+// releaseUnneeded frees the replica data that is no longer needed in topology d.
 func (mgr *Manager) releaseUnneeded(d *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	if mgr.applied = d; d.LocalMember() == nil {
 		return
 	}
-	for _, c := range mgr.local { // the order has no effect
+	for _, c := range mgr.local { // iteration order does not matter
 		mgr.wg.Go(func() { c.dropMovedShards(d) })
 	}
 	mgr.prune(d)
 }
 
-// followedEpoch returns the epoch of the last directory that Follow got.
+// topologyEpoch returns the epoch of the last topology passed to ApplyTopology.
 func (mgr *Manager) topologyEpoch() uint64 {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
@@ -258,8 +267,9 @@ func (mgr *Manager) topologyEpoch() uint64 {
 	return mgr.applied.Epoch
 }
 
-// Expire frees what was kept for a while only, as no other directory may come for long. Call it only while the node has its lease: else
-// the catalog may count a copy, and the node not know.
+// Expire frees data whose retention period has passed. It must be called periodically, because the topology may not
+// change for a long time. Call it only while the node holds its lease; otherwise the catalog could list a replica as in
+// sync without this node knowing.
 func (mgr *Manager) Expire() {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
@@ -268,7 +278,8 @@ func (mgr *Manager) Expire() {
 	}
 }
 
-// prune frees copies of processes that nobody will take over from, and shards that nobody goes on with. The caller holds p.mu.
+// prune frees the local replicas that can no longer be promoted, and the retained shards that no replica will build on.
+// The caller must hold mgr.mu.
 func (mgr *Manager) prune(d *topology.Topology) {
 	me := d.LocalMember()
 	for n, prev := range mgr.retained {
@@ -290,7 +301,8 @@ func (mgr *Manager) prune(d *topology.Topology) {
 	}
 }
 
-// Tick is called several times a second. It returns the size of all backlogs in bytes.
+// Tick checks the liveness of replicas, updates memory accounting and trims the backlog. It must be called several
+// times a second, and returns the total size of all backlogs in bytes.
 func (mgr *Manager) Tick() (backlogBytes int64) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
@@ -299,7 +311,7 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 		backlogBytes += c.tail.size()
 	}
 	needed := mgr.opts.Log.Last()
-	for _, replica := range mgr.remote { // the order has no effect
+	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
 		if l := replica.link.Load(); l != nil {
 			needed = min(needed, l.ackedPosition())
@@ -313,7 +325,8 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	return backlogBytes + mgr.backlog.size()
 }
 
-// Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.
+// Collect frees deleted values in the local replicas for up to budget. It works in small steps, so that the links can
+// be read in between.
 func (mgr *Manager) Collect(budget time.Duration) {
 	mgr.mu.Lock()
 	replicas := slices.Collect(maps.Values(mgr.local))
@@ -323,7 +336,8 @@ func (mgr *Manager) Collect(budget time.Duration) {
 	}
 }
 
-// take makes c the copy of a process's log, with all that an earlier link has brought; false: there are none any more.
+// register installs c as the local replica of its primary, carrying over the data received on an earlier link. It
+// returns false if the Manager has stopped.
 func (mgr *Manager) register(c *localReplica) bool {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
@@ -338,8 +352,9 @@ func (mgr *Manager) register(c *localReplica) bool {
 	return mgr.local != nil
 }
 
-// Accept takes the log of another member's process from a link. It goes on with an earlier copy, if there is one: the process opens
-// another link only when the catalog does not count that any more.
+// Accept takes ownership of an incoming replication link from a primary. It continues from the existing replica of that
+// primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
+// replica from the in-sync set.
 func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
 	c := newLocalReplica(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, mgr)
 	if !mgr.register(c) {
@@ -347,18 +362,19 @@ func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
 		sock.Close()
 		return
 	}
-	err := mgr.opts.EnableLog(mgr.ctx) // this node may have to take over, and has something to say in its log then
+	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
 	if err == nil {
 		err = adoptLink(mgr.driver(), sock, c)
 	}
 	if err != nil {
-		mgr.opts.Logger.Debug("a link for a copy cannot be read", "of", from.Name, "error", err)
+		mgr.opts.Logger.Debug("cannot accept replication link", "of", from.Name, "error", err)
 		c.onClose(err)
 		sock.Close()
 	}
 }
 
-// Hand returns the copies of shards that a process has handed over to this one, which goes on to give it its log.
+// AcceptSwitchover removes the given shards from the local replica of a primary that has switched them over to this
+// node, and returns them. The caller owns the result. Replication of the primary's other shards continues.
 func (mgr *Manager) AcceptSwitchover(process topology.IncarnationID, shards []int) (map[int]replay.Shard, error) {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
@@ -370,11 +386,13 @@ func (mgr *Manager) AcceptSwitchover(process topology.IncarnationID, shards []in
 	c.mu.Lock()
 	f := c.disk.files
 	c.mu.Unlock()
-	_ = diskManager{mgr}.flush(f) // this node's log must not outlive the data that it changes; the next write tells of an error
+	// The base data must be durable before this node's log changes it; the next write reports any error.
+	_ = diskManager{mgr}.flush(f)
 	return handed, err
 }
 
-// Peek is that of session.Copying.
+// Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and
+// returns false if the replica is busy or unavailable, or if f returns false. See session.ReplicaSource.
 func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	d := mgr.opts.Topology.Load()
 	a, me := &d.Assignments[shard], d.LocalMember()
@@ -397,7 +415,7 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	return true
 }
 
-// copyOf returns the copy of a process's log, nil if there is none.
+// findLocal returns this node's replica of the given incarnation, or nil if there is none.
 func (mgr *Manager) findLocal(process topology.IncarnationID) *localReplica {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()

@@ -12,27 +12,27 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A partner cannot evict from a copy. So it gets one only where that fits into its maxmemory, and loses one that outgrows it. Else the death
-// of one node could make the others run out of memory.
+// A node cannot evict keys from a replica. It therefore only receives a replica that fits within its maxmemory, and
+// loses one that outgrows it. Otherwise the failure of one node could make the others run out of memory.
 
-// leastGrowth is by how many bytes a copy may grow in any case while its partner is full: see outgrown.
+// minGrowthAllowance is how many bytes a replica may always grow while its node is full; see growthBaseline.exceeded.
 const minGrowthAllowance = 16 << 20
 
-var errFull = errors.New("the partner has no room for the copy within its maxmemory")
+var errFull = errors.New("replica does not fit within its node's maxmemory")
 
-// Memory tells who has room for copies.
+// Memory gives a Manager access to memory accounting.
 type Memory struct {
-	// Room tells whether a member is not full.
+	// HasHeadroom reports whether a member can accept more data.
 	HasHeadroom func(topology.MemberNumber) bool
-	// Spare returns for how many more bytes this node has room.
+	// Headroom returns how many more bytes of replica data this node can accept.
 	Headroom func() int64
 	// Node is charged with the memory of this node's replicas. It may be nil.
 	Node *engine.Memory
 }
 
-// accounts returns where the memory of a replica is charged. The replica is data if the topology wants it on this node.
-// Otherwise it is in transit: it is only kept until its successor is in sync or its shards have been promoted, and
-// evicting keys for it would be a permanent loss for a temporary need.
+// accounts returns where the memory of a replica is charged. The replica counts as data if the topology places it on
+// this node. Otherwise it is in transit: it is only kept until its replacement is in sync or its shards have been
+// promoted, and evicting keys for it would be a permanent loss for a temporary need.
 func (c *localReplica) accounts() replay.Accounts {
 	node, d := c.mgr.opts.Memory.Node, c.mgr.opts.Topology.Load()
 	if node == nil {
@@ -45,8 +45,8 @@ func (c *localReplica) accounts() replay.Accounts {
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
 }
 
-// updateAccounts applies changes of the topology to the accounts of the replicas, and charges the shards that this node has
-// handed over but still keeps. The caller holds p.mu.
+// updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the retained
+// shards. The caller must hold mgr.mu.
 func (mgr *Manager) updateAccounts() {
 	for _, c := range mgr.local {
 		c.standbyRef.Load().ChargeTo(c.accounts())
@@ -80,10 +80,11 @@ func (mgr *Manager) FreeDeleted() (more bool) {
 	return more
 }
 
-// fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.
+// checkHeadroom returns errFull unless the replica has enough memory for the given shards. If margin is set, it
+// requires an extra eighth.
 func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards []*shard.Handle, margin bool) error {
 	switch {
-	case len(shards) == 0 || r.switchbackOnly: // it has had them before
+	case len(shards) == 0 || r.switchbackOnly: // a preferred primary has held these shards before
 		return nil
 	case !r.mgr.opts.Memory.HasHeadroom(r.id.Member):
 		return errFull
@@ -105,11 +106,12 @@ func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards
 	return err
 }
 
-// growth has how many bytes this node's shards took when a partner became full; 0: it is not.
+// growthBaseline is the size in bytes of this node's shards when a replica's node became full, or 0 if that node is not
+// full.
 type growthBaseline int64
 
-// outgrown tells whether this node's shards have grown by an eighth since the partner is full. A partner that is full for its own keys,
-// or as its limit was lowered, keeps the copy until then.
+// exceeded reports whether this node's shards have grown by more than an eighth since the replica's node became full.
+// Until then the replica is kept, because its node may be full due to its own keys or a lowered limit.
 func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 	if r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
 		*g = 0
@@ -125,15 +127,16 @@ func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 	return now-*g > max(*g/8, minGrowthAllowance)
 }
 
-// lacksRoom says in the log that a partner has no room, once until it has had some.
+// warnFull logs that the replica is short of memory. It does not log again until the replica has been back in sync.
 func (r *remoteReplica) warnFull() {
 	if !r.warnedFull {
-		r.mgr.opts.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "partner", r.member.Name)
 	}
 	r.warnedFull = true
 }
 
-// free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
+// freeRemote tells a replica that is not in the in-sync set to free its data. The replica closes the link instead of
+// responding.
 func freeRemote(ctx context.Context, r *remoteReplica, l *replicaLink) {
 	if r.warnFull(); awaitTopology(ctx, r, l) == nil {
 		_, _ = l.request(ctx, frameFree)

@@ -12,21 +12,24 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// This file gives package takeover its copies and links. A takeover.Share is rare, so it travels as JSON. An empty answer is a refusal.
+// This file adapts replicas and links to the interfaces of package failover. A failover.Message is rare, so it is
+// encoded as JSON. An empty response is a refusal.
 
 const (
-	// maxTail is how many bytes of the end of a log a copy keeps for others, where there are others.
+	// maxTail is how many bytes of recent log records a replica keeps, so that it can bring other replicas up to date
+	// after a failover. It only applies if the replication factor is above 2.
 	maxTail = 16 << 20
-	// shareFor is how long an heir waits for the holders.
+	// reconcileTimeout is how long a promotion candidate waits for a response from a surviving replica.
 	reconcileTimeout = time.Second
 )
 
-var errReconcile = errors.New("its copy of a node that this one takes over from cannot be made the same as this one's")
+var errReconcile = errors.New("cannot reconcile the replica's copy of the failed primary's log")
 
-// heir takes over from other processes.
+// promoter handles this node's part in a failover, as the promotion candidate or as a surviving replica.
 type promoter struct{ *Manager }
 
-// Take ends the copy of a process's log, and returns what it has come to. It is nil if there is none.
+// Promote stops this node's replica of a failed primary, reconciles it with the surviving replicas, and returns the
+// recovered state, which the caller owns. It returns nil if there is no such replica.
 func (mgr *Manager) Promote(primary topology.IncarnationID) (all *replay.State, err error) {
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
@@ -38,7 +41,7 @@ func (mgr *Manager) Promote(primary topology.IncarnationID) (all *replay.State, 
 	return failover.Promote(d, primary, c, h.replicaOf, h.survivorLinks())
 }
 
-// load is Take for a copy that an earlier process of this node has left on the disk.
+// promoteFromDisk is like Promote, for a replica that a previous incarnation of this node left on disk.
 func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
 	epochs := failover.PromotedShards(d, primary, 0)
 	at := slices.IndexFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == primary })
@@ -46,7 +49,7 @@ func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.Incarna
 		return nil, nil
 	}
 	p.survivorLinks().CloseSurvivors(d, primary)
-	p.opts.Logger.Warn("this node takes shards over from a copy on its disk, and serves nothing until it has read that", "shards", len(epochs))
+	p.opts.Logger.Warn("promoting replica from disk; node is unavailable until it is loaded", "shards", len(epochs))
 	f, l, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), d.PreviousIncarnations[at].TruncateAt)
 	if err != nil {
 		return nil, err
@@ -57,11 +60,11 @@ func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.Incarna
 
 func (p promoter) logDiskError(err error) {
 	if err != nil {
-		p.opts.Logger.Warn("a copy that is taken over is not on the disk until its shards have checkpoints", "error", err)
+		p.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint", "error", err)
 	}
 }
 
-// copy is takeover.Copies.
+// replicaOf implements failover.ReplicaLookup.
 func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
 	if c := p.findLocal(primary); c != nil {
 		return frozenReplica{c}
@@ -69,7 +72,8 @@ func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
 	return nil
 }
 
-// holders returns the links to all partners, of which some may be holders.
+// survivorLinks returns the links to all of this node's replicas, some of which may be surviving replicas of a failed
+// primary.
 func (p promoter) survivorLinks() failover.Links {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +86,8 @@ func (p promoter) survivorLinks() failover.Links {
 	return all
 }
 
-// answer is a holder's part. c is its copy of the heir, whose goroutine calls it.
+// handleReconcile answers a promotion candidate's request on behalf of a surviving replica. c is this node's replica of
+// the candidate, and the call runs on its apply goroutine.
 func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []byte {
 	var s failover.Message
 	if json.Unmarshal(request, &s) != nil || s.Of == c.primary.IncarnationID {
@@ -92,42 +97,42 @@ func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []
 	if !ok {
 		return nil
 	}
-	b, _ := json.Marshal(response) // numbers and bytes never fail
+	b, _ := json.Marshal(response) // cannot fail for numbers and bytes
 	return b
 }
 
-// holder is a link as a takeover.Link.
+// survivorLink adapts a replicaLink to failover.Link.
 type survivorLink struct {
 	mgr  *Manager
 	link *replicaLink
 }
 
-// Ask implements takeover.Link.
+// Request implements failover.Link.
 func (h survivorLink) Request(s *failover.Message, inherit bool) (response failover.Message, ok bool) {
 	defer time.AfterFunc(reconcileTimeout, func() { h.link.fail(errUnresponsive) }).Stop()
 	kind := byte(frameTail)
 	if inherit {
 		kind = frameMerge
 	}
-	b, _ := json.Marshal(s) // numbers and bytes never fail
+	b, _ := json.Marshal(s) // cannot fail for numbers and bytes
 	b, err := h.link.request(h.mgr.ctx, append([]byte{kind}, b...)...)
 	ok = err == nil && json.Unmarshal(b, &response) == nil
 	return response, ok
 }
 
-// End implements takeover.Link.
+// Close implements failover.Link.
 func (s survivorLink) Close() { s.link.fail(errReconcile) }
 
-// estate is the copy of a dead process's log, as a takeover.Copy and a takeover.Log.
+// frozenReplica adapts the replica of a failed primary to failover.Replica and failover.Log.
 type frozenReplica struct{ replica *localReplica }
 
-// Freeze implements takeover.Copy.
+// Freeze implements failover.Replica.
 func (f frozenReplica) Freeze() bool { return f.replica.freeze() }
 
-// With implements takeover.Copy.
+// WithLog implements failover.Replica.
 func (e frozenReplica) WithLog(f func(failover.Log)) { e.replica.whenApplied(func() { f(e) }) }
 
-// End implements takeover.Copy.
+// Finish implements failover.Replica.
 func (f frozenReplica) Finish() (*replay.State, error) {
 	c, h := f.replica, promoter{f.replica.mgr}
 	h.mu.Lock()
@@ -140,16 +145,16 @@ func (f frozenReplica) Finish() (*replay.State, error) {
 	return c.standby.Finish()
 }
 
-// Standby implements takeover.Log.
+// Standby implements failover.Log.
 func (f frozenReplica) Standby() *standby.Standby { return f.replica.standby }
 
-// Position implements takeover.Log.
+// Position implements failover.Log.
 func (f frozenReplica) Position() uint64 { return f.replica.position }
 
-// After implements takeover.Log.
+// After implements failover.Log.
 func (f frozenReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
 
-// Append implements takeover.Log.
+// Append implements failover.Log.
 func (f frozenReplica) Append(records []byte) {
 	c := f.replica
 	end := c.position + uint64(len(records))
@@ -157,5 +162,5 @@ func (f frozenReplica) Append(records []byte) {
 	diskManager{c.mgr}.appendFrame(c, frame)
 	c.tail.add(records, end, maxTail)
 	c.position = end
-	_ = c.standby.Apply(frame) // the standby keeps the error for who takes it
+	_ = c.standby.Apply(frame) // the standby remembers the error and reports it on promotion
 }

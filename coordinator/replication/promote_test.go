@@ -11,14 +11,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// trio is a node that dies, the heir that has its log, and a holder that has the logs of both.
+// failoverRig has a primary that fails, a promotion candidate that holds its log, and a surviving replica that holds
+// the logs of both.
 type failoverRig struct {
 	*pair
 	candidate, survivor *Manager
-	link                *replicaLink // from the heir to the holder
+	link                *replicaLink // from the candidate to the survivor
 }
 
-// connect gives the log of a process to a node.
+// connect streams an incarnation's log to a node.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	here, there := net.Pipe()
 	l := newLink(here)
@@ -34,7 +35,8 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	return l
 }
 
-// newTrio returns the three when the first has died, and the end of its log has not reached one of the others: 0 is the heir.
+// newFailoverRig returns a rig whose primary has failed before its last records reached one replica. behind selects
+// that replica: 0 for the candidate and 1 for the survivor.
 func newFailoverRig(t *testing.T, behind int) *failoverRig {
 	r := &failoverRig{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
@@ -62,7 +64,7 @@ func newFailoverRig(t *testing.T, behind int) *failoverRig {
 	return r
 }
 
-// assign makes a member the owner of all shards, and the node whose directory that is.
+// assign makes a member the primary of all shards, and switches the topology to that member's view.
 func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
 	d := *r.topo.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, primary, 3
@@ -73,13 +75,14 @@ func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promot
 	r.topo.Advance(&d)
 }
 
-// TestHolders: a holder can take over from an heir that has given it no shard, whichever of the two had more of the dead node's log.
+// TestSurvivorCanBePromoted verifies that a surviving replica can take over from the candidate without a full sync,
+// whichever of the two had more of the failed primary's log.
 func TestSurvivorCanBePromoted(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		behind int
 		shares bool
-	}{{"the heir is behind", 0, true}, {"the holder is behind", 1, true}, {"the heir dies at once", 0, false}} {
+	}{{"candidate is behind", 0, true}, {"survivor is behind", 1, true}, {"candidate fails immediately", 0, false}} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFailoverRig(t, c.behind)
 			if r.assign(2, 2, 1); c.shares {
@@ -90,7 +93,7 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 				if err != nil || r.link.cause() != nil || len(all.Prepared) != len(r.node.Prepared()) {
 					t.Fatal(err, r.link.cause())
 				}
-				all.Prepared = nil // they are aborted by then
+				all.Prepared = nil // they have been aborted by the time of the comparison
 				defer r.compare(all, nil)
 			}
 			r.assign(3, 3, 2)
@@ -99,7 +102,8 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 	}
 }
 
-// TestOutcomesOutliveTwoTakeovers: a node without shards has no holders. If its heir dies at once, the next one still knows what it has committed.
+// TestOutcomesSurviveTwoFailovers covers a node without shards, which has no surviving replicas. If its successor fails
+// immediately, the next one must still know its committed transactions.
 func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	r := newPair(t, 0)
 	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}

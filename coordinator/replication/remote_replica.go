@@ -15,50 +15,53 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// partner is another node's process that is to have a copy of this node's shards.
+// remoteReplica is the primary's handle for one replica, which is an incarnation of another node. Its goroutine
+// connects to the replica, syncs it, and manages its membership in the in-sync set.
 type remoteReplica struct {
 	mgr    *Manager
 	id     topology.Replica
 	member topology.Member
-	// guest: it only gets the shards back that it has lent to this node.
+	// switchbackOnly is set if the node is not a regular replica, and only receives the log in order to take back the
+	// shards for which it is the preferred primary.
 	switchbackOnly  bool
 	cancel          context.CancelFunc
-	topologyChanged chan struct{} // has an element if the directory has changed
+	topologyChanged chan struct{} // signaled when the topology changes
 	switchovers     chan switchoverRequest
 	state           atomic.Int32
-	link            atomic.Pointer[replicaLink]    // nil: there is none
-	inventory       atomic.Pointer[shardInventory] // what it has, once it is in sync
-	lastPosition    atomic.Uint64                  // up to where it had the log when its last link ended, 0: there was none
-	progress        atomic.Pointer[syncProgress]   // nil: no shard is being copied
-	lastAcked       uint64                         // how many bytes it had acknowledged at the last tick
-	silentTicks     int                            // for how many ticks it has not answered; p.mu guards both
-	warnedFull      bool                           // the log has said that it has no room
+	link            atomic.Pointer[replicaLink]    // nil while disconnected
+	inventory       atomic.Pointer[shardInventory] // set once the replica is in sync
+	lastPosition    atomic.Uint64                  // acknowledged position when the last link closed, or 0
+	progress        atomic.Pointer[syncProgress]   // nil unless a full sync is sending shards
+	lastAcked       uint64                         // bytes acknowledged as of the last tick; guarded by mgr.mu
+	silentTicks     int                            // consecutive ticks without a response; guarded by mgr.mu
+	warnedFull      bool                           // the warning about insufficient memory has been logged
 }
 
-// States of a partner.
+// States of a remoteReplica.
 const (
-	stateIdle    int32 = iota // it gets nothing just now
-	stateDialing              // it is called, or has not taken the last call
-	stateSyncing              // it gets copies of the shards
-	stateInSync               // it has everything, and the catalog knows
+	stateIdle    int32 = iota // not connected, or receiving the log only for a switchback
+	stateDialing              // being dialed, or the last dial failed
+	stateSyncing              // catching up, by full sync if necessary
+	stateInSync               // holds all shards and is in the catalog's in-sync set
 )
 
 const (
-	// firstRetry is the time to the second attempt to fill a partner, see Options.Retry. Later ones are up to maxRetries
-	// times as long.
+	// defaultRetryDelay is the default of Options.RetryDelay. The delay doubles after each failed attempt, up to
+	// maxBackoffFactor times its initial value.
 	defaultRetryDelay = 100 * time.Millisecond
 	maxBackoffFactor  = 50
-	// astrayAfter is after how many ticks without an answer of a partner another member gets a copy. One that has failed is down by then.
+	// unreachableTicks is the number of ticks without a response after which another member is added as a replica. A
+	// node that has really failed is marked down by then.
 	unreachableTicks = 50
-	// lookAgain is after what time a partner is looked at again that lacks shards which are about to come.
+	// pollInterval is the delay between checks while waiting for a replica or for the topology to change.
 	pollInterval = 20 * time.Millisecond
-	// compareEvery is how often a slot is compared with the copy of it.
+	// digestInterval is how often the digest of one slot is compared with the replica's.
 	digestInterval = 100 * time.Millisecond
-	// outcomesEvery is how often a partner may forget outcomes of sagas.
+	// outcomeExpiryInterval is how often a replica is told to forget old transaction outcomes.
 	outcomeExpiryInterval = 10 * time.Second
 )
 
-// begin begins to give the log to a partner. The caller holds p.mu.
+// startReplica starts the goroutine that replicates to m and reconnects after failures. The caller must hold mgr.mu.
 func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchbackOnly bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(mgr.ctx)
 	replica := &remoteReplica{mgr: mgr, id: at, member: m, switchbackOnly: switchbackOnly, cancel: cancel, topologyChanged: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
@@ -69,7 +72,7 @@ func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchb
 			if synced, err := replica.serve(ctx); synced {
 				wait = mgr.opts.RetryDelay
 			} else if ctx.Err() == nil {
-				mgr.opts.Logger.Debug("a partner cannot be given a copy yet", "partner", m.Name, "error", err)
+				mgr.opts.Logger.Debug("cannot sync replica yet", "partner", m.Name, "error", err)
 			}
 			select {
 			case <-ctx.Done():
@@ -82,7 +85,7 @@ func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchb
 
 func (r *remoteReplica) inState(state int32) bool { return r.state.Load() == state }
 
-// stir makes the partner look at the directory.
+// wake makes the replica's goroutine recheck the topology.
 func (r *remoteReplica) wake() {
 	select {
 	case r.topologyChanged <- struct{}{}:
@@ -90,17 +93,18 @@ func (r *remoteReplica) wake() {
 	}
 }
 
-// astray tells whether the partner is a member that this node does not reach. The caller holds p.mu.
+// unreachable reports whether the replica has not responded for unreachableTicks. The caller must hold mgr.mu.
 func (r *remoteReplica) unreachable() bool { return r.silentTicks >= unreachableTicks }
 
-// tick looks whether the partner is silent. The caller holds p.mu.
+// tick checks that the replica is still responding. The caller must hold mgr.mu.
 func (r *remoteReplica) tick() {
 	wasUnreachable, silent := r.unreachable(), r.inState(stateDialing)
 	if l := r.link.Load(); l != nil {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
 		l.checkLiveness(r.mgr.opts.Suspected(r.id.Member) || eventloop.Retransmitting(l.sock))
-		if eventloop.WriterUnreachable(l.sock) { // the system tries ever more seldom, at last every two minutes: a new link is there sooner
+		// TCP backs off to two minutes between retries, so redialing recovers sooner.
+		if eventloop.WriterUnreachable(l.sock) {
 			l.fail(errUnresponsive)
 		}
 	}
@@ -108,14 +112,15 @@ func (r *remoteReplica) tick() {
 		r.silentTicks = 0
 	}
 	if r.silentTicks == unreachableTicks {
-		r.mgr.opts.Logger.Warn("a partner is a member, and does not answer this node: the next one gets a copy meanwhile, if there is one", "partner", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "partner", r.member.Name)
 	}
 	if r.unreachable() != wasUnreachable {
 		r.mgr.wg.Go(func() { r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) })
 	}
 }
 
-// serve gives the log to the partner until the link breaks, or ctx ends. synced tells that it had everything.
+// serve dials the replica and streams the log until the link fails or ctx is done. synced reports whether the replica
+// joined the in-sync set at any point.
 func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	if err := r.mgr.opts.EnableLog(ctx); err != nil {
 		return false, err
@@ -159,11 +164,11 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 			l.log.Close()
 			return synced, err
 		}
-		l.makeAsynchronous(r.mgr.opts.Log) // it goes on to get the log, and may have all again soon
+		l.makeAsynchronous(r.mgr.opts.Log) // keep streaming, because the replica may catch up soon
 	}
 }
 
-// start gives the partner the log, if possible from where an earlier link has broken.
+// start begins streaming the log, resuming from the position of an earlier link if possible.
 func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	r.mgr.backlog.attach(r.mgr.opts.Log)
 	if err := awaitTopology(ctx, r, l); err != nil {
@@ -191,8 +196,8 @@ func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	return err
 }
 
-// keep brings the partner in sync and keeps it so, as long as it answers. added tells that the catalog has counted it, and
-// does not any more.
+// syncAndMaintain brings the replica in sync and maintains it for as long as it responds. added reports whether the
+// replica was proposed for the in-sync set, in which case it has been removed again on return.
 func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (added bool, err error) {
 	began := time.Now()
 	r.state.Store(stateSyncing)
@@ -200,8 +205,8 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	if err == nil {
 		r.state.Store(stateInSync)
 		r.warnedFull = false
-		r.mgr.opts.Logger.Info("a partner has a copy of this node's shards", "partner", r.member.Name, "took", time.Since(began).Round(time.Millisecond))
-		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // others may not be needed any more
+		r.mgr.opts.Logger.Info("replica is in sync", "partner", r.member.Name, "took", time.Since(began).Round(time.Millisecond))
+		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // previous replicas may no longer be needed
 		err = r.maintain(ctx, l)
 	}
 	r.state.Store(stateSyncing)
@@ -211,17 +216,18 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	return added, err
 }
 
-// leave waits until the catalog does not count the partner any more. Until then output waits for it.
+// leaveInSyncSet removes the replica from the in-sync set, retrying until the catalog confirms it. Commits wait for the
+// replica until then.
 func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reason error) {
 	if ctx.Err() == nil {
-		r.mgr.opts.Logger.Warn("a partner has no copy of this node's shards any more", "partner", r.member.Name, "reason", reason)
+		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "partner", r.member.Name, "reason", reason)
 	}
 	for r.mgr.ctx.Err() == nil {
 		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Isolated(), !errors.Is(reason, errFull))
 		if err == nil {
 			return
 		}
-		r.mgr.opts.Logger.Debug("a partner is still counted", "partner", r.member.Name, "error", err)
+		r.mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "partner", r.member.Name, "error", err)
 		select {
 		case <-r.mgr.ctx.Done():
 		case <-time.After(r.mgr.opts.RetryDelay):
@@ -229,7 +235,8 @@ func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reas
 	}
 }
 
-// join gives the partner what it lacks, and has the catalog count it. added tells that the catalog may do so.
+// joinInSyncSet sends the replica any missing shards and adds it to the in-sync set. added is true if the catalog may
+// list the replica, even if err is not nil.
 func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (added bool, err error) {
 	for {
 		inventory, err := r.fullSync(ctx, l)
@@ -254,7 +261,7 @@ func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (adde
 	}
 }
 
-// kept returns the shards of this node that the partner has.
+// syncedShards returns the shards of this node that are in the replica's inventory, with their epochs.
 func (r *remoteReplica) syncedShards(h shardInventory) (all []topology.StoredShard) {
 	d := r.mgr.opts.Topology.Load()
 	for _, n := range slices.Sorted(maps.Keys(h.epochs)) {
@@ -265,7 +272,8 @@ func (r *remoteReplica) syncedShards(h shardInventory) (all []topology.StoredSha
 	return all
 }
 
-// follow looks after a partner that is in sync.
+// maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
+// requests, compares digests, and expires old transaction outcomes.
 func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 	relogged := uint64(0)
 	expiry := time.NewTicker(outcomeExpiryInterval)
@@ -302,7 +310,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 			}
 			slot = (slot + 1) % topology.SlotCount
 		case <-expiry.C:
-			r.wake() // it may have room by now for what cover has left out
+			r.wake() // retry replicatePromoted, in case the replica has memory headroom now
 			log := r.mgr.opts.Log
 			if from := log.Last(); from != relogged {
 				for _, id := range r.mgr.opts.Outcomes() {
@@ -316,8 +324,8 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 	}
 }
 
-// cover gives the partner the shards that this node has taken over since, and tells the catalog once all partners have
-// them.
+// replicatePromoted sends the replica the under-replicated shards that were promoted on this node. Once all replicas
+// hold them, it marks them as replicated in the catalog.
 func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) error {
 	d := r.mgr.opts.Topology.Load()
 	underReplicated := func(a topology.Assignment) bool {
@@ -327,11 +335,11 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 		return nil
 	}
 	h, err := r.fullSync(ctx, l)
-	if errors.Is(err, errFull) { // it keeps the shards that it has
+	if errors.Is(err, errFull) { // the replica keeps the shards that it already holds
 		r.warnFull()
 		return nil
 	}
-	if err == nil && d.ReplicationFactor > 2 { // it is a holder until the others have them too
+	if err == nil && d.ReplicationFactor > 2 { // it counts as a surviving replica until the others hold the shards too
 		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(h))
 	}
 	if err != nil {
@@ -345,12 +353,12 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 		}
 	}
 	if len(all) == 0 {
-		return nil // the last of the partners tells
+		return nil // the last replica to finish updates the catalog
 	}
 	return r.mgr.opts.Catalog.MarkReplicated(ctx, all)
 }
 
-// everywhere tells whether all partners that the catalog may count have a shard under an epoch.
+// onAllReplicas reports whether every replica that may be in the in-sync set holds the shard at the given epoch.
 func (mgr *Manager) onAllReplicas(shard int, epoch uint64) bool {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()

@@ -26,34 +26,34 @@ import (
 
 const shards = 3
 
-// pair is a node with a partner, and a catalog between them.
+// pair is a primary with one replica and a fake catalog.
 type pair struct {
 	t       *testing.T
 	node    *nodetest.Node
 	topo    *topology.Store
 	primary *Manager
 	replica *Manager
-	breaks  chan int64  // after how many bytes of the owner's the next links break
-	mute    atomic.Bool // the partner hears nothing
+	breaks  chan int64  // for each upcoming link, the number of bytes after which it breaks
+	mute    atomic.Bool // the replica receives nothing
 	links   atomic.Int64
 
 	mu                 sync.Mutex
-	inSyncSet          bool   // the catalog counts the partner
-	committedAtRemoval uint64 // the log was safe up to there when the partner was counted last
+	inSyncSet          bool   // the catalog lists the replica as in sync
+	committedAtRemoval uint64 // the commit position when the replica was last removed
 }
 
-// AddCopy implements Catalog.
+// AddReplica implements Catalog.
 func (p *pair) AddReplica(_ context.Context, at topology.Replica, has []topology.StoredShard) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if at != (topology.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
-		p.t.Errorf("the catalog is told that %v has %v", at, has)
+		p.t.Errorf("unexpected replica %v with shards %v", at, has)
 	}
 	p.inSyncSet = true
 	return nil
 }
 
-// DropCopy implements Catalog.
+// DropReplica implements Catalog.
 func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error {
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
@@ -62,15 +62,15 @@ func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error 
 	return nil
 }
 
-// Cover implements Catalog.
+// MarkReplicated implements Catalog.
 func (p *pair) MarkReplicated(context.Context, []topology.StoredShard) error { return nil }
 
-// HandOver implements Catalog.
+// Switchover implements Catalog.
 func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, bool) error {
 	return errIncomplete
 }
 
-// conn is the owner's end of a link.
+// faultyConn is the primary's end of a link. It can stall, or break after a number of bytes.
 type faultyConn struct {
 	net.Conn
 	pair *pair
@@ -125,7 +125,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			p.links.Add(1)
 			c, err := net.Dial("tcp", l.Addr().String())
 			if seed%2 == 1 {
-				return c, err // a socket
+				return c, err // a real socket, to exercise the file descriptor path
 			}
 			limited := &faultyConn{Conn: c, pair: p}
 			select {
@@ -172,15 +172,15 @@ func (p *pair) work(most int) {
 	p.node.Log.Flush()
 }
 
-// until works until something holds.
+// until keeps running the workload until the condition holds.
 func (p *pair) until(what string, is func() bool) {
 	p.t.Helper()
 	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			p.t.Fatal("not after a minute: ", what)
+			p.t.Fatal("timed out waiting for ", what)
 		}
 		p.work(20)
-		p.node.DecideAll(true) // or a copy might wait for ever
+		p.node.DecideAll(true) // otherwise a full sync could wait for open sagas forever
 	}
 }
 
@@ -190,21 +190,21 @@ func (p *pair) synced() bool {
 	return p.inSyncSet
 }
 
-// take takes over from the node, which has ended, and compares what the partner has.
+// promoteAndCompare promotes the replica and compares it with the primary.
 func (p *pair) promoteAndCompare() {
 	p.t.Helper()
 	p.compare(p.replica.Promote(1))
 }
 
-// compare compares a copy with what the node has.
+// compare checks that a replica's state matches the primary's.
 func (p *pair) compare(all *replay.State, err error) {
 	p.t.Helper()
 	if err != nil || all == nil {
-		p.t.Fatal("there is no copy: ", err)
+		p.t.Fatal("no replica state: ", err)
 	}
 	defer all.Close()
 	if n := len(p.node.Prepared()); n != len(all.Prepared) {
-		p.t.Errorf("%d sagas are prepared, not %d", len(all.Prepared), n)
+		p.t.Errorf("got %d prepared sagas, want %d", len(all.Prepared), n)
 	}
 	p.node.DecideAll(false)
 	for i, c := range p.node.Clients {
@@ -214,25 +214,25 @@ func (p *pair) compare(all *replay.State, err error) {
 	}
 }
 
-// settle waits until the log is safe.
+// awaitCommit waits until the whole log is committed.
 func (p *pair) awaitCommit() {
 	p.t.Helper()
 	p.node.Log.Flush()
 	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
-			p.t.Fatal("the log is not safe after a minute")
+			p.t.Fatal("timed out waiting for the log to commit")
 		}
 	}
 }
 
-// TestPartner: a partner that the catalog counts has all that is safe.
+// TestInSyncReplicaIsComplete verifies that an in-sync replica holds all committed changes.
 func TestInSyncReplicaIsComplete(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := newPair(t, seed)
 			p.work(3000)
 			p.primary.ApplyTopology(p.topo.Load())
-			p.until("the partner is in sync", p.synced)
+			p.until("the replica to be in sync", p.synced)
 			p.work(2000)
 			p.awaitCommit()
 			p.promoteAndCompare()
@@ -240,8 +240,8 @@ func TestInSyncReplicaIsComplete(t *testing.T) {
 	}
 }
 
-// TestBrokenLinks: wherever a link breaks, nothing counts as safe that a partner lacks which may take over, and the next
-// link brings a whole copy.
+// TestBrokenLinks breaks links at random points. Nothing may be committed that an in-sync replica lacks, and the final
+// link must produce a complete replica.
 func TestBrokenLinks(t *testing.T) {
 	p := newPair(t, 0)
 	p.work(1000)
@@ -250,57 +250,58 @@ func TestBrokenLinks(t *testing.T) {
 		p.breaks <- 1 + p.node.Rand.Int64N(1<<(5+n/2))
 	}
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync by a whole link", func() bool { return p.synced() && p.links.Load() > links })
+	p.until("the replica to sync over an intact link", func() bool { return p.synced() && p.links.Load() > links })
 	p.awaitCommit()
 	p.promoteAndCompare()
 }
 
-// TestSilentPartner: the log is not safe while a partner that is counted says nothing, and is once the catalog has dropped
+// TestUnresponsiveReplica verifies that commits wait for an unresponsive in-sync replica until the catalog has removed
 // it.
 func TestUnresponsiveReplica(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	p.mute.Store(true)
 	p.work(100)
 	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
 	p.node.Log.Flush()
 	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
-		t.Fatal("what the partner lacks counts as safe")
+		t.Fatal("records were committed without the replica")
 	}
 	for range suspectedTimeoutTicks {
 		p.primary.Tick()
 	}
 	if !p.synced() {
-		t.Fatal("the partner is dropped too early")
+		t.Fatal("the replica was removed too early")
 	}
 	p.primary.Tick()
 	p.awaitCommit()
 	if p.synced() {
-		t.Fatal("what the partner lacks counts as safe, and the catalog counts it")
+		t.Fatal("records were committed without the replica while it was in the in-sync set")
 	}
 	p.work(1000)
 	p.mute.Store(false)
-	p.until("the partner is in sync again", p.synced)
+	p.until("the replica to be in sync again", p.synced)
 	if p.links.Load() != 1 {
-		t.Error("the partner has got another copy of all")
+		t.Error("the replica was reconnected instead of catching up")
 	}
 	p.awaitCommit()
 	p.promoteAndCompare()
 }
 
-// TestLargeValue: a value of many megabytes is no silence, and comes whole.
+// TestLargeValue verifies that a value of many megabytes arrives intact, and that its transfer does not count as
+// silence.
 func TestLargeValue(t *testing.T) {
 	p := newPair(t, 1)
 	p.primary.ApplyTopology(p.topo.Load())
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
-	const tries = 50 // this goroutine may not run often enough while one value travels
+	const tries = 50 // this goroutine may not be scheduled often enough during one transfer
 	for try, ticks := 0, 0; ticks <= suspectedTimeoutTicks; try++ {
 		if try == tries {
-			t.Fatalf("the partner has said %d times that more has come", ticks)
+			t.Fatalf("saw only %d partial acknowledgements", ticks)
 		}
 		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
 		p.node.Log.Flush()
@@ -317,15 +318,15 @@ func TestLargeValue(t *testing.T) {
 		}
 	}
 	if !p.synced() || p.links.Load() != 1 {
-		t.Error("the partner was dropped")
+		t.Error("the replica was removed")
 	}
 	p.promoteAndCompare()
 }
 
-// TestHas: what a partner says of its shards comes back, and nonsense is refused.
+// TestParseInventory verifies that a valid inventory is decoded and a malformed one is rejected.
 func TestParseInventory(t *testing.T) {
 	if _, err := parseInventory(make([]byte, 17)); err == nil {
-		t.Error("17 bytes are taken")
+		t.Error("a 17-byte inventory was accepted")
 	}
 	h, err := parseInventory(slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
 	if err != nil || h.epochs[0] != 7 || !h.importing[1] {
@@ -333,21 +334,21 @@ func TestParseInventory(t *testing.T) {
 	}
 }
 
-// TestLinksGoOn: a link that breaks goes on where the partner was, wherever that is, and copies no shard again. What is too old is
-// copied.
+// TestLinksResume verifies that after a link breaks, the next one resumes from the replica's position without a full
+// sync.
 func TestLinksResume(t *testing.T) {
 	for seed := range uint64(6) {
 		p := newPair(t, seed)
 		p.work(1000)
 		p.primary.ApplyTopology(p.topo.Load())
-		p.until("the partner is in sync", p.synced)
+		p.until("the replica to be in sync", p.synced)
 		const breaks = 8
 		for n := range breaks {
 			p.work(300)
 			p.primary.Tick()
 			before := p.primary.Stats()
 			p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
-			p.until("the link is another one", func() bool { return p.primary.Stats().Resumed > before.Resumed && p.synced() })
+			p.until("a new link to resume", func() bool { return p.primary.Stats().Resumed > before.Resumed && p.synced() })
 			if now := p.primary.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
 			}

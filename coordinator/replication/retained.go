@@ -10,22 +10,24 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// What a shard had when this node has handed it over is the copy that the new owner's log goes on with, if that comes here.
+// After a switchover, the old primary retains the shard's data. If it becomes a replica of the new primary, it applies
+// the new primary's log on top of that data and avoids a full sync.
 
-// parted is the data of a shard that this node has handed over.
+// retainedShard is the data of a shard that this node has switched over to another node.
 type retainedShard struct {
-	epoch uint64 // the last one here
+	epoch uint64 // the shard's last epoch on this node
 	ks    *keyspace.Keyspace
 	at    time.Time
 }
 
-// Keep takes the data of a shard that this node has handed over, whose last epoch here was this one.
+// Retain takes ownership of the data of a shard that this node has switched over. epoch is the shard's last epoch on
+// this node. The data is freed if this node will not be replicating the shard.
 func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	d := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	if a := d.Assignments[shard]; mgr.retained == nil || !replicates(d, a.Primary) && a.PreferredPrimary != d.Self {
-		go ks.Close() // it may be large
+		go ks.Close() // freeing a large keyspace is slow
 		return
 	}
 	if prev, ok := mgr.retained[shard]; ok {
@@ -34,10 +36,12 @@ func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	mgr.retained[shard] = retainedShard{epoch, ks, time.Now()}
 }
 
-// partFor is how long a copy waits for this node to hear that it has handed a shard over.
+// retainedShardTimeout is how long a replica waits for this node to learn that it has switched a shard over.
 const retainedShardTimeout = time.Second
 
-// former is that of replay.Replay. The new owner's log may come before this node hears of the exchange.
+// baseKeyspace returns the data that a switched-over shard had at the given epoch, or nil if this node does not have
+// it. It is the callback that replay.Replay uses for that purpose. It may wait, because the new primary's log can
+// arrive before this node learns of the switchover.
 func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		here := false
@@ -59,8 +63,8 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	return nil
 }
 
-// passedOn is former for a shard that one other node has handed over to another, where this one has copies of both. wait tells
-// that it may be there soon.
+// baseFromOtherReplica is like baseKeyspace, for a switchover between two other nodes that this node both replicates.
+// It takes the shard from the replica of the old primary. wait is true if the data may become available soon.
 func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
 	d := mgr.opts.Topology.Load()
 	if d.ReplicationFactor <= 2 || d.LocalMember() == nil {
@@ -73,10 +77,10 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.applying || c.closed { // its goroutine may wait for the caller's
+	if c.applying || c.closed { // do not block, because its apply goroutine may be waiting for the caller's
 		return nil, !c.closed
 	}
-	s, err := c.standby.Detach(shard) // it is complete, as the log was safe before the exchange
+	s, err := c.standby.Detach(shard) // complete, because the log was committed before the switchover
 	if s.KS == nil || err != nil {
 		return nil, false
 	}
@@ -88,7 +92,7 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 	return s.KS, false
 }
 
-// mutual tells whether this node gets the log of a member that is to have a copy of its own.
+// replicates reports whether the placement policy makes this node a replica of primary.
 func replicates(d *topology.Topology, primary topology.MemberNumber) bool {
 	return slices.Contains(placement.Replicas(d.Members, primary, d.ReplicationFactor-1), d.Self)
 }

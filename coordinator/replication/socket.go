@@ -7,37 +7,37 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// The links are read by an event loop of their own, so that records and what partners say of them are taken however long a
-// command runs. Whoever has something to say writes to the sockets.
+// Replication links are read by a dedicated event loop, so that records and acknowledgements are processed no matter
+// how long a command runs. Writes bypass the loop and go directly to the sockets.
 
-// Handler is that of the driver for links.
+// Handler is the no-op eventloop.Handler for the driver that reads replication links.
 type Handler struct{}
 
-// NewWorker implements netloop.Handler.
+// NewWorker implements eventloop.Handler.
 func (Handler) NewWorker() any { return nil }
 
-// Turn implements netloop.Handler.
+// EndIteration implements eventloop.Handler.
 func (Handler) EndIteration(any) bool { return false }
 
-// Arrived implements netloop.Handler.
+// Prefetch implements eventloop.Handler.
 func (Handler) Prefetch(any, []eventloop.Input) {}
 
-// taker takes what comes from a link. Its methods are called on the links' loop.
+// linkReader consumes the input of a link. Its methods are called on the replication event loop.
 type linkReader interface {
-	// take gets all input that was not used so far, and returns how much it has used. c is where it comes from.
+	// onData receives all unconsumed input from c and returns the number of bytes consumed. An error closes the link.
 	onData(c *eventloop.Conn, in []byte) (used int, err error)
-	// ended is called once there is nothing more.
+	// onClose is called once, when the link has closed.
 	onClose(reason error)
 }
 
-// reading is the session of a link.
+// linkSession adapts a linkReader to eventloop.Session.
 type linkSession struct {
 	linkReader
 	conn *eventloop.Conn
 	err  error
 }
 
-// Data implements netloop.Session.
+// Data implements eventloop.Session.
 func (r *linkSession) Data(in []byte) int {
 	used, err := r.onData(r.conn, in)
 	if err != nil {
@@ -47,7 +47,7 @@ func (r *linkSession) Data(in []byte) int {
 	return used
 }
 
-// Closed implements netloop.Session.
+// Closed implements eventloop.Session.
 func (r *linkSession) Closed() {
 	if r.err == nil {
 		r.err = errClosed
@@ -55,18 +55,20 @@ func (r *linkSession) Closed() {
 	r.onClose(r.err)
 }
 
-// read makes the driver's loop read a socket, which is the driver's from now on. Others write to it by a netloop.Wire.
+// adoptLink hands sock to the driver, which passes its input to a linkReader. From then on, writes must go through an
+// eventloop.SocketWriter.
 func adoptLink(d eventloop.Driver, sock net.Conn, to linkReader) error {
 	return d.Adopt(sock, nil, func(c *eventloop.Conn, _ any) eventloop.Session { return &linkSession{linkReader: to, conn: c} })
 }
 
-// shared is a wire to which several goroutines write. A socket takes a long frame in parts, and nothing may come between these.
+// lockedWriter serializes writes from several goroutines. A socket may accept a long frame in parts, and other frames
+// must not be interleaved with them.
 type lockedWriter struct {
 	eventloop.SocketWriter
 	mu sync.Mutex
 }
 
-// Write implements netloop.Wire.
+// Write implements eventloop.SocketWriter.
 func (s *lockedWriter) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A shard that a third node has lent to the owner is copied too once it is not bare, as the catalog counts no partner without it.
+// A shard whose preferred primary is a third node is included in a full sync once it is no longer marked
+// under-replicated, because the catalog accepts no replica without it.
 func TestBorrowedShardIsSynced(t *testing.T) {
 	p := newPair(t, 1)
 	d := *p.topo.Load()
@@ -15,7 +16,7 @@ func TestBorrowedShardIsSynced(t *testing.T) {
 	p.replica.releaseUnneeded(&d)
 	p.work(1000)
 	p.primary.ApplyTopology(&d)
-	p.until("the partner is in sync", p.synced)
+	p.until("the replica to be in sync", p.synced)
 	p.awaitCommit()
 	if !t.Failed() {
 		p.promoteAndCompare()

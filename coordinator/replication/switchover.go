@@ -11,26 +11,29 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// A partner that has a copy of a shard can become its owner without copying: the shard is sealed, the partner has carried out
-// all of its changes, and one entry of the catalog makes the exchange. Clients wait meanwhile.
+// A switchover makes a replica the primary of a shard without copying data. The primary seals the shard and waits for
+// the replica to apply all of its changes, and then one catalog entry swaps their roles. The shard's clients wait in
+// the meantime.
 
 const (
-	// sealFor is how long a shard's clients wait for sagas that do not end, before it serves on.
+	// sealTimeout is how long a switchover blocks clients while it waits for running transactions. After that it gives
+	// up and the shard resumes serving.
 	sealTimeout = 50 * time.Millisecond
-	// agreeFor is how long a partner may take to carry out the last changes.
+	// catchUpTimeout is how long a replica may take to apply the last changes before a switchover.
 	catchUpTimeout = 500 * time.Millisecond
-	// flushFor is how long it may take to make the files of its copy durable.
+	// flushTimeout is how long a replica may take to sync its files before a switchover.
 	flushTimeout = 5 * time.Second
-	// linkFor is how long shards wait to go back until this node gets the log of their owner. With that their data here is its copy.
+	// reverseLinkTimeout is how long a switchback waits for this node to become an in-sync replica of the preferred
+	// primary. If it is one, the shards' local data can be reused as the replica.
 	reverseLinkTimeout = time.Second
 )
 
 var (
-	errNoReplica  = errors.New("no other node has a copy of this node's shards")
-	errIncomplete = errors.New("the partner does not have all shards yet")
+	errNoReplica  = errors.New("no in-sync replica is available")
+	errIncomplete = errors.New("replica does not hold all shards yet")
 )
 
-// gift asks a partner's goroutine to hand shards over.
+// switchoverRequest asks a remoteReplica's goroutine to switch shards over.
 type switchoverRequest struct {
 	ctx       context.Context
 	shards    []int
@@ -38,8 +41,9 @@ type switchoverRequest struct {
 	done      chan error
 }
 
-// Give hands shards of this node over to a member that has copies of them; 0: to any. Their clients wait for that moment only. lent:
-// this node rests, and is to have them back.
+// Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 accepts any.
+// Clients of the shards are blocked only for the switch itself. If temporary is set, this node is restarting gracefully
+// and remains the shards' preferred primary.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
 	d := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
@@ -63,7 +67,8 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 	}
 }
 
-// Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
+// FailoverPending reports whether this node may be about to be promoted, because it is the only in-sync replica of a
+// member that appears to have failed.
 func (mgr *Manager) FailoverPending() bool {
 	d := mgr.opts.Topology.Load()
 	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(d), func(c *localReplica) bool {
@@ -73,7 +78,8 @@ func (mgr *Manager) FailoverPending() bool {
 	})
 }
 
-// serveGuest serves a guest until it has what it has lent, and is not one any more.
+// serveSwitchback serves a switchback-only replica. It returns the replica's shards to it, and runs until the link
+// closes or ctx is cancelled.
 func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) error {
 	for {
 		if err := r.switchBack(ctx, l); err != nil {
@@ -89,7 +95,8 @@ func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) err
 	}
 }
 
-// lentBy returns the shards that a member has lent to this node; 0: that any has.
+// borrowedShards returns the shards that this node serves on behalf of the given preferred primary, or of any preferred
+// primary if that is 0.
 func borrowedShards(d *topology.Topology, preferred topology.MemberNumber) (shards []int) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
@@ -99,7 +106,7 @@ func borrowedShards(d *topology.Topology, preferred topology.MemberNumber) (shar
 	return shards
 }
 
-// giveBack gives the partner the shards that it has lent to this node, once it has copies of them.
+// switchBack returns the shards whose preferred primary is this replica, once the replica has caught up on them.
 func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 	for tried, began := 0, time.Now(); ; tried++ {
 		d := r.mgr.opts.Topology.Load()
@@ -119,13 +126,14 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 		if err := r.switchover(ctx, l, borrowed, false); l.cause() != nil || ctx.Err() != nil {
 			return errors.Join(err, l.cause())
 		} else if err != nil {
-			r.mgr.opts.Logger.Debug("shards cannot be given back yet", "to", r.member.Name, "error", err)
+			r.mgr.opts.Logger.Debug("cannot switch shards back yet", "to", r.member.Name, "error", err)
 			time.Sleep(min(time.Duration(tried+1)*pollInterval, time.Second))
 		}
 	}
 }
 
-// handOver makes the partner the owner of shards that it has copies of.
+// switchover makes the replica the primary of the listed shards, which it must already hold. It returns once this node
+// has applied the new topology.
 func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []int, temporary bool) error {
 	began := time.Now()
 	shards, epochs := make([]*shard.Handle, len(list)), make([]topology.StoredShard, len(list))
@@ -138,7 +146,7 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 	}
 	if err == nil {
 		if err = r.mgr.opts.Catalog.Switchover(r.mgr.ctx, r.id, epochs, temporary); err != nil {
-			l.fail(err) // the catalog does not count the partner any more
+			l.fail(err) // the catalog has removed the replica from the in-sync set
 		}
 	}
 	if err != nil {
@@ -152,12 +160,12 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 	}) {
 		time.Sleep(time.Millisecond)
 	}
-	r.mgr.opts.Logger.Info("a partner has taken shards over, without copying", "partner", r.member.Name, "shards", len(list), "took", time.Since(began))
+	r.mgr.opts.Logger.Info("switchover complete", "partner", r.member.Name, "shards", len(list), "took", time.Since(began))
 	return err
 }
 
-// followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
-// handed over to it, and must not be replaced or freed.
+// awaitTopology waits until the replica has applied this node's current topology and made the result durable. Until
+// then its replica data may be the only copy of shards that were switched over to it, and must not be reset or freed.
 func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
 	for d := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
 		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= d.Epoch {
@@ -166,8 +174,9 @@ func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error 
 	}
 }
 
-// saved returns once the files of the partner's copy have all its shards, and are durable; or when wanted is false. Shards that it had
-// itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
+// awaitSaved waits until the replica's files hold all its shards and are synced, or until wanted returns false. A shard
+// that the replica used to own starts from data in its memory, not from these files. Without this wait, the shard would
+// be lost if the replica crashed between the switchover and its first checkpoint.
 func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted func() bool) error {
 	for wanted() {
 		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)
@@ -175,7 +184,7 @@ func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted fu
 		if cancel(); err != nil || left == 0 {
 			return err
 		}
-		if !r.switchbackOnly { // it saves nothing before the catalog knows that it has all
+		if !r.switchbackOnly { // a replica saves nothing until the catalog knows that it holds all shards
 			if err := r.replicatePromoted(ctx, l); err != nil {
 				return err
 			}
@@ -185,7 +194,7 @@ func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted fu
 	return nil
 }
 
-// give hands the shards of a gift over.
+// run waits for the replica to save its files, and then performs the requested switchover.
 func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *replicaLink) error {
 	err := awaitSaved(ctx, r, l, func() bool { return req.ctx.Err() == nil })
 	if err = cmp.Or(err, context.Cause(req.ctx)); err != nil {
@@ -194,8 +203,9 @@ func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *repli
 	return r.switchover(req.ctx, l, req.shards, req.temporary)
 }
 
-// agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far
-// is safe: else others could lose the rest of a transaction whose part on these shards the new owner shows.
+// awaitCatchUp waits until the replica has applied all changes to the given shards at the given epochs, and the whole
+// log so far is committed. Without the commit, the new primary could expose its part of a transaction whose other parts
+// can still be lost.
 func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs []topology.StoredShard) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
 	defer cancel()
@@ -217,11 +227,12 @@ func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs
 	return err
 }
 
-// exchangeFor is how long a move tries to do without copying.
+// swapTimeout is how long a shard move tries to use a switchover before it falls back to copying.
 const swapTimeout = 2 * time.Second
 
-// Exchange makes a member the owner of a shard of which it has a copy, and this node one of those that have copies of the member's
-// log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
+// SwapRoles tries to move a shard by switchover instead of by copying, and reports whether it succeeded. The target
+// must be an in-sync replica of this node, and this node must be a replica of the target. Otherwise the shard would be
+// under-replicated until a full sync completes.
 func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool {
 	d := mgr.opts.Topology.Load()
 	if d.Assignments[shard].PreferredPrimary != 0 || !replicates(d, to) || !slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *topology.Member) bool { return m.Number == to }) {
@@ -231,7 +242,7 @@ func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.Member
 	defer cancel()
 	err := mgr.Switchover(ctx, to, []int{shard}, false)
 	if err != nil {
-		mgr.opts.Logger.Debug("a shard is moved by copying, as its copy cannot be used", "shard", shard, "error", err)
+		mgr.opts.Logger.Debug("switchover failed; moving shard by copying", "shard", shard, "error", err)
 	}
 	return err == nil
 }

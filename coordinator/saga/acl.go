@@ -7,18 +7,20 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Rules are what a call may do beyond the command that its gateway has checked.
+// Policy restricts what a call may do beyond the top-level command, which the gateway has already checked.
 type Policy struct {
-	// Gate tells why a command with these flags must not run now (memory, replicas), "" if it
-	// may. Scripts call it before their first write, on any goroutine. Nil: it always may.
+	// Admit returns the reason why a command with the given flags must not run now, such as a lack of memory or
+	// replicas, or "" if it may run. Scripts call it up to their first write, on any goroutine. If it is nil, all
+	// commands are admitted.
 	Admit func(command.Flag) reply.Error
-	// User restricts the commands that scripts call and the keys that SORT looks up. Nil: all are allowed.
+	// User restricts the commands that scripts call and the keys that SORT looks up. If it is nil, everything is
+	// allowed.
 	User *acl.User
-	// Ran, if not nil, stands for Env.Ran: the call's client is at another node.
+	// OnScriptCalls, if not nil, replaces Env.OnScriptCalls. It is set when the client is connected to another node.
 	OnScriptCalls func(calls []ScriptCall)
 }
 
-// maxDenials is how many denials of one call ACL LOG hears of, at most.
+// maxDenials is the most denials of one call that are reported to ACL LOG.
 const maxDenials = 1024
 
 var deniedInScript = [...]reply.Error{
@@ -27,7 +29,7 @@ var deniedInScript = [...]reply.Error{
 	acl.DeniedChannel: "ERR The user executing the script can't publish to the channel mentioned in the command",
 }
 
-// denied returns the error of a command that the script's user may not run, else "".
+// checkPermission returns the error for a command that the script's user may not run, or "" if it is allowed.
 func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.Error {
 	user, client := c.t.Call.User, c.t.Call.Local
 	if user == nil {
@@ -36,9 +38,9 @@ func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.
 	d := user.Check(info, args, &c.t.script.keys)
 	switch log := c.t.env.OnDenied; {
 	case d.Reason == acl.Allowed:
-	case client == nil: // the client's own node runs the script again, and logs this
+	case client == nil: // The client's own node runs the script again and logs the denial.
 		panic(script.Abort{Reason: &unwinding{escalate{}}})
-	case len(c.t.deferred) < maxDenials: // not at once, as the script may be undone and run again
+	case len(c.t.deferred) < maxDenials: // Defer logging, because the script may be rolled back and run again.
 		c.t.Defer(func() { log(client, user, d) })
 	}
 	return deniedInScript[d.Reason]
@@ -49,8 +51,8 @@ func (c *scriptCaller) CheckACL(args [][]byte) (known, allowed bool) {
 	return Allows(c.t.env.Table, c.t.Call.User, args, &c.t.script.keys)
 }
 
-// Allows answers redis.acl_check_cmd for a user, nil: one who may do everything. Of a command with a wrong number of words
-// only the name is checked. keys is memory for the check.
+// Allows implements redis.acl_check_cmd. A nil user may do everything. If the command has the wrong number of
+// arguments, only its name is checked. The slice keys is scratch space.
 func Allows(table *command.Table, user *acl.User, args [][]byte, keys *[]command.KeyPos) (known, allowed bool) {
 	info, err := table.Resolve(args)
 	switch {

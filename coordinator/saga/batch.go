@@ -8,27 +8,27 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Group is a list of calls of several clients that one saga carries out, as if one after the other.
-// Its memory is used again.
+// Batch is a list of calls from several clients that one saga executes as if they ran in sequence. A Batch can be
+// reused.
 type Batch struct {
-	Calls []Call // all of one kind: see Groupable, Abreast, Repeats and ScriptKeys
-	// Ends has the end of each call's reply in the saga's reply, or Apart.
+	Calls []Call // all of one kind; see CanBatch, CanInterleave, CanRepeat and ScriptKeys
+	// Ends holds the end offset of each call's reply within the saga's reply, or RunSeparately.
 	Ends []int
 
-	interleave  bool // the calls have programs, not plans
+	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
 
-	heads       reply.Writer // what the calls have replied before their steps ran
+	heads       reply.Writer // what the calls replied before their steps ran
 	parts       []batchPart
 	steps       []Step
 	stepScratch []Step
 }
 
-// part is one call of a group.
+// batchPart is one call in a batch of plans.
 type batchPart struct {
-	plan  *Plan // nil: it has replied already
-	head  int   // end of its part in heads
-	steps int   // end of its part in steps
+	plan  *Plan // nil if the call has already replied
+	head  int   // its end offset in Batch.heads
+	steps int   // its end offset in Batch.steps
 }
 
 const (
@@ -60,29 +60,29 @@ var batchSpec = command.Spec{
 	Route:  command.RouteSaga,
 }
 
-// planned tells whether the calls of a group have plans.
+// isPlanBatch reports whether the calls of a batch run as plans.
 func isPlanBatch(call *Call) bool { return !call.Batch.interleave }
 
-// Begin empties the group, and returns the call that will carry it out. All calls of a group
-// have the same database and version of the protocol.
+// Reset empties the batch and returns the call that will execute it. All calls in a batch must use the same database
+// and RESP version.
 func (g *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
 	g.Calls, g.interleave = g.Calls[:0], false
 	return Call{Cmd: e.batchCmd, DB: db, Now: now, Out: out, Batch: g}
 }
 
-// RunAbreast makes the group one of calls with programs, see registry.Abreast.
+// SetInterleaved makes the batch interleave the programs of its calls. See CanInterleave.
 func (g *Batch) SetInterleaved() { g.interleave = true }
 
-// Repeat makes the call that Begin has returned one that carries out calls with the same words, see Repeats.
+// SetRepeated makes the call that Reset returned execute a batch of identical calls. See CanRepeat.
 func (g *Batch) SetRepeated(e *Env, call *Call) { call.Cmd = e.repeatCmd }
 
-// Repeats tells whether the call may be in a group of calls with the same words.
+// CanRepeat reports whether the call can join a batch of identical calls.
 func (r *registry) CanRepeat(call *Call) bool {
 	return r.commands[call.Cmd.ID].Repeat != nil && len(call.Queue) == 0 && !call.Resumed && !call.hasClientState() &&
 		!bytes.Equal(call.Args[1], call.Args[2])
 }
 
-// repeated carries out a group of calls with the same words.
+// runRepeated is the program of a batch of identical calls.
 func runRepeated(t *Tx) {
 	g := t.Call.Batch
 	g.Ends = g.Ends[:0]
@@ -91,7 +91,7 @@ func runRepeated(t *Tx) {
 	t.env.commands[first.Cmd.ID].Repeat(t, len(g.Calls), func() { g.Ends = append(g.Ends, len(t.Out.Buf)) })
 }
 
-// sharing tells whether the program of a call only reads keys. All calls of a group are alike in that.
+// sharesLocks reports whether the call's program is read-only. All calls in a batch are alike in this respect.
 func (r *registry) sharesLocks(call *Call) bool {
 	if g := call.Batch; g != nil {
 		call = &g.Calls[0]
@@ -100,7 +100,7 @@ func (r *registry) sharesLocks(call *Call) bool {
 	return shares != nil && shares(call.Args)
 }
 
-// Release releases the clients' calls of a finished group.
+// Release drops the references to the clients' calls in a finished batch.
 func (g *Batch) Release() {
 	for i := range g.Calls {
 		queue := g.Calls[i].Queue
@@ -109,7 +109,7 @@ func (g *Batch) Release() {
 	}
 }
 
-// Memory returns about how many bytes the group's buffers have.
+// Memory returns the approximate size of the batch's buffers in bytes.
 func (g *Batch) Memory() int {
 	n := cap(g.heads.Buf) + (cap(g.steps)+cap(g.stepScratch))*stepBytes
 	for _, p := range g.interleaved[:cap(g.interleaved)] {
@@ -120,10 +120,10 @@ func (g *Batch) Memory() int {
 	return n
 }
 
-// stepBytes is about the size of a step.
+// stepBytes is the approximate size of a Step.
 const stepBytes = 100
 
-// Groupable tells whether a call may be a part of a group, and whether it only reads.
+// CanBatch reports whether the call can join a batch of plans, and whether it is read-only.
 func (e *Env) CanBatch(call *Call) (ok, reads bool) {
 	if call.Cmd == e.batchCmd || e.plan(call) == nil || call.hasClientState() {
 		return false, false
@@ -135,12 +135,12 @@ func (e *Env) CanBatch(call *Call) (ok, reads bool) {
 	return true, !slices.ContainsFunc(call.Queue, writes)
 }
 
-// grouped returns the steps of all calls of a group.
+// batchSteps returns the steps of all calls in a batch.
 func batchSteps(t *Tx) []Step {
 	g := t.Call.Batch
 	g.heads.Buf, g.heads.Proto = g.heads.Buf[:0], t.Out.Proto
 	g.steps, g.parts = g.steps[:0], g.parts[:0]
-	t.scratch.Proto = t.Out.Proto // the part that is read is the same in both protocols
+	t.scratch.Proto = t.Out.Proto // The replies that plans parse are the same in both RESP versions.
 	one := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: &g.heads, buffers: buffers{steps: g.stepScratch}}
 	for i := range g.Calls {
 		call := &g.Calls[i]
@@ -162,7 +162,7 @@ func batchSteps(t *Tx) []Step {
 	return g.steps
 }
 
-// together writes the replies of a group's calls, one after the other.
+// batchReplies writes the replies of a batch's calls in order.
 func batchReplies(t *Tx, steps []Step) {
 	g := t.Call.Batch
 	one := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: t.Out}

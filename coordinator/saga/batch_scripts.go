@@ -2,9 +2,10 @@ package saga
 
 import "github.com/troupedb/troupe/shard/command"
 
-// Scripts that declare their keys form groups too. One round brings the keys of all into one workspace, the scripts run
-// there one after the other, and the order to prepare takes all their writes. So they may use the same keys, and be one
-// client's. A script that needs more than that ends the group, which has done nothing then, and each runs by itself.
+// Scripts that declare their keys can be batched too. One round loads the keys of all scripts into one workspace, the
+// scripts run there in sequence, and the prepare request carries all of their writes. The scripts may therefore share
+// keys and come from the same client. If a script needs anything more, the batch ends without any effect and each
+// script runs individually.
 
 const scriptsName = "~scripts"
 
@@ -17,7 +18,7 @@ var scriptsSpec = command.Spec{
 	Route:  command.RouteSaga,
 }
 
-// ScriptKeys returns how many keys a call declares if it may be in a group of scripts, else 0.
+// ScriptKeys returns the number of keys that a call declares if it can join a batch of scripts, and 0 otherwise.
 func (r *registry) ScriptKeys(call *Call) int {
 	if !r.commands[call.Cmd.ID].Workspace || call.hasClientState() {
 		return 0
@@ -25,10 +26,11 @@ func (r *registry) ScriptKeys(call *Call) int {
 	return len(declaredKeys(call))
 }
 
-// RunScripts makes the call that Begin has returned one that carries out scripts, see ScriptKeys.
+// SetScripts makes the call that Reset returned execute a batch of scripts. See ScriptKeys.
 func (g *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
 
-// runScripts carries out a group of scripts. If it is stopped, Group.Ends has the scripts before the one that was the cause.
+// runScripts is the program of a batch of scripts. If it is stopped, Batch.Ends covers the scripts before the one that
+// caused it.
 func runScripts(t *Tx) {
 	outer := t.Call
 	g := outer.Batch
@@ -37,7 +39,7 @@ func runScripts(t *Tx) {
 	for i := range g.Calls {
 		call := &g.Calls[i]
 		t.Call, t.Cmd, t.Args = call, call.Cmd, call.Args
-		if t.env.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // which needs its client's connection
+		if t.env.programs[call.Cmd.ID](t); len(t.deferred) > 0 { // Deferred functions need the client's connection.
 			panic(escalate{})
 		}
 		g.Ends = append(g.Ends, len(t.Out.Buf))

@@ -7,15 +7,15 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Own returns a copy of the call with its own words and its own output buffer, for a call that
-// outlives the caller's turn.
+// Clone returns a copy of the call with its own arguments and output buffer, for a call that outlives the current event
+// loop iteration.
 func (c *Call) Clone() *Call {
 	clone := &Call{}
 	c.CloneInto(clone, &argbuf.List{}, &reply.Writer{})
 	return clone
 }
 
-// OwnInto is Own, but uses the memory of own's queue, of list and of out.
+// CloneInto is like Clone, but reuses the memory of dst's queue, of list and of out.
 func (c *Call) CloneInto(dst *Call, list *argbuf.List, out *reply.Writer) {
 	queue := append(dst.Queue[:0], c.Queue...)
 	for i := range queue {

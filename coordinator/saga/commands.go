@@ -2,7 +2,8 @@ package saga
 
 import "slices"
 
-// Commands are those that run other commands: transactions, scripts and groups. Package programs has the rest.
+// Commands returns the commands that run other commands: transactions, scripts and batches. Package programs defines
+// the other multi-shard commands.
 func Commands() []Command {
 	return slices.Concat(
 		batchCommands,

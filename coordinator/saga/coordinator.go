@@ -9,46 +9,46 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Port is how a coordinator reaches others. Its methods must not call back.
+// Port connects a Coordinator to its participants and its client. Its methods must not call back into the Coordinator.
 type Port interface {
-	// Order sends an order to the participant at a member's process, and keeps nothing of it.
-	// It returns the answer if that is known at once, as it is where the participant is on
-	// this node and need not wait, or where there is no way to it.
+	// SendRequest sends a request to the participant in incarnation p of a member, and does not retain the request. It
+	// returns the response if that is available immediately, which is the case for a local participant that need not
+	// wait and for an unreachable one.
 	SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
-	// Post runs f where the call's Local lives and then calls Posted.
+	// Post runs f on the goroutine of the call's Local, and then arranges for PostDone to be called.
 	Post(f func())
-	// Blocked tells that f, which is being posted, makes the client wait: from
-	// then on it is answered through b.
+	// Blocked announces that the function being posted blocks the client. From then on, the client is answered through
+	// b.
 	Blocked(b *Blocked)
-	// Reply gives the client its reply, after the functions that the program
-	// deferred. It comes once; out is empty for a client that is blocked.
+	// Reply runs the functions that the program deferred and then sends the reply to the client. It is called once. For
+	// a blocked client, out is empty.
 	Reply(out *reply.Writer, deferred []func())
 }
 
-// Leaver is a Port whose goroutine others wait for, if Hurries says so: a program that
-// takes long is undone there, and Leave carries the call out elsewhere.
+// Escalator is implemented by a Port that may run on an event loop. If OnEventLoop reports true, a program that takes
+// too long is rolled back, and Escalate restarts the call elsewhere.
 type Escalator interface {
 	OnEventLoop() bool
 	Escalate()
 }
 
-// Handed is the key that was locked for a blocked call, which is run again.
+// Handoff identifies the key that a shard has locked for a blocked call that is being resumed.
 type Handoff struct {
 	Shard    int
 	DB       int
 	Key      []byte
-	Position uint64 // where it stood in the queue of the key
+	Position uint64 // the waiter's position in the key's queue
 }
 
-// Coordinator carries out one call by messages. It is a state machine: Start,
-// Answer, Posted and Tick go in, and what the Port has comes out.
+// Coordinator runs one call as a distributed transaction. It is a pure state machine: its inputs are Start,
+// HandleResponse, PostDone and Tick, and its outputs go to a Port. It is not safe for concurrent use.
 //
-// A run of the program (an attempt) goes on in rounds: each sends steps to the nodes of
-// their keys, whose participants lock these first. After the program's end all are asked to
-// prepare, unless they were with its only round, and when all are the saga is committed.
-// Before that an older call may wound it: if it waits for others itself, it aborts and runs
-// again, no younger than it was. So no circle of calls that wait for each other lasts, and
-// one that has all its locks goes on.
+// Each run of the program, called an attempt, proceeds in rounds. A round sends steps to the primaries of their keys,
+// whose participants lock the keys first. When the program has finished, all participants are asked to prepare, unless
+// its only round already did that. The saga is committed once all of them are prepared.
+//
+// Until then an older call may wound the saga. If a wounded saga is itself waiting for locks, it aborts and restarts
+// with its original age. Deadlocks therefore never persist, and a saga that holds all of its locks always proceeds.
 type Coordinator struct {
 	env     *Env
 	port    Port
@@ -59,14 +59,14 @@ type Coordinator struct {
 	phase       phase
 	attempt     uint64
 	run         *run
-	topo        *topology.Topology // by which the attempt finds its shards
-	links       links              // participants in the order in which they were met
-	waiting     int                // links that have not answered
-	posted      bool               // a posted function has not come back
-	replied     bool               // the client has its reply
-	noWorkspace bool               // a workspace has misled the program
-	failure     reply.Error        // why it is not to run again
-	escalator   Escalator          // nil: the program may take long
+	topo        *topology.Topology // the topology by which the attempt routes its steps
+	links       links              // the participants, in order of first use
+	waiting     int                // the number of participants that have not responded
+	posted      bool               // A posted function has not finished yet.
+	replied     bool               // The client has its reply.
+	noWorkspace bool               // A workspace diverged from the shards, so later attempts run without one.
+	failure     reply.Error        // if set, the call fails with this error instead of being retried
+	escalator   Escalator          // nil if the program may run for as long as it needs
 	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
 	largeInput bool
 
@@ -75,31 +75,31 @@ type Coordinator struct {
 	coordinatorBuffers
 }
 
-// found is what has been found out about the attempt.
+// attemptState is the coordinator's state for the current attempt.
 type attemptState struct {
-	began         int64  // the attempt, or the asking to prepare, as Pulse.Clock has it
-	sharedLocks   bool   // see engine.Order
-	wounded       bool   // an older call waits for this one
-	moved         bool   // a shard is not where it was
-	mustAbort     bool   // it is to be aborted
-	blockReported bool   // the gateway knows that the client is blocked
-	confirmed     bool   // all locks were there a moment ago
-	refused       bool   // a participant on another node will never prepare it
-	retainOutcome bool   // all are to remember that it was committed, as one is down
-	failed        bool   // the reply is the coordinator's error, not the program's
-	inDoubt       bool   // the participants decide how it ends
-	inEra         bool   // its era counts it
-	era           uint32 // in which it began to end
+	began         int64 // when the attempt or its prepare phase began, by Liveness.Clock
+	sharedLocks   bool  // see engine.SagaRequest.ReadOnly
+	wounded       bool  // An older call is waiting for this one.
+	moved         bool  // A shard has moved.
+	mustAbort     bool
+	blockReported bool   // The gateway knows that the client is blocked.
+	confirmed     bool   // The participants have been asked to confirm their locks.
+	refused       bool   // A remote participant will never prepare the attempt.
+	retainOutcome bool   // A participant is unreachable, so all must retain the commit.
+	failed        bool   // The reply is an error from the coordinator, not from the program.
+	inDoubt       bool   // The outcome is left to the participants.
+	inEra         bool   // The saga is counted in its era.
+	era           uint32 // the era in which it began to commit
 }
 
-// InDoubt tells that the participants decide how the saga ends, whose coordinator has Ended.
+// InDoubt reports whether an ended coordinator has left the outcome to the participants.
 func (f *attemptState) InDoubt() bool { return f.inDoubt }
 
-// Failed tells that the reply says why the saga has failed, and is not the program's.
+// Failed reports whether the reply is an error from the coordinator instead of the program's reply.
 func (f *attemptState) Failed() bool { return f.failed }
 
-// NewCoordinator returns a coordinator for a call that owns its memory. handed is
-// nil except for a call that was blocked.
+// NewCoordinator returns a coordinator for a call, which must own its memory. The handoff is nil unless the call is
+// being resumed after blocking.
 func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handoff *Handoff) *Coordinator {
 	c := &Coordinator{}
 	e.ResetCoordinator(c, id, call, port)
@@ -107,7 +107,8 @@ func (e *Env) NewCoordinator(id engine.SagaID, call *Call, port Port, handoff *H
 	return c
 }
 
-// Renew makes c, which has ended or is new, the coordinator of another call.
+// ResetCoordinator makes c, which must be new or have ended, the coordinator of another call. It keeps the buffers of
+// c.
 func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, port Port) {
 	escalator, _ := port.(Escalator)
 	if escalator != nil && !escalator.OnEventLoop() {
@@ -116,17 +117,16 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, links: c.links[:0], round: round{places: c.places[:0]}, coordinatorBuffers: c.coordinatorBuffers}
 }
 
-// Plans tells whether the call is carried out by a plan, so that memory of a
-// coordinator that has ended is of use.
+// UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
 func (e *Env) UsesPlan(call *Call) bool { return e.plan(call) != nil }
 
-// Ended tells that nothing is left to do.
+// Ended reports whether the coordinator has finished all of its work.
 func (c *Coordinator) Ended() bool { return c.phase == ended }
 
-// Answered tells whether the client has its reply.
+// Replied reports whether the client has been sent its reply.
 func (c *Coordinator) Replied() bool { return c.replied }
 
-// Start begins an attempt.
+// Start begins the first attempt.
 func (c *Coordinator) Start() {
 	c.beginAttempt()
 	c.proceed()
@@ -150,18 +150,19 @@ func (c *Coordinator) beginAttempt() {
 	c.known, c.whole = f.keys, f.whole
 }
 
-// proceed goes on until the saga waits for others.
+// proceed advances the state machine until it has to wait for input.
 func (c *Coordinator) proceed() {
 	for !c.posted {
 		if c.mustAbort && c.phase < committing {
 			c.abort()
 		}
-		if c.phase == aborting && c.refused { // the participant here must not say yes to one that missed the no
+		if c.phase == aborting && c.refused { // The local participant must not vote yes to one that missed the no vote.
 			if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
 				c.sendDecision(i, engine.RequestAbort)
 			}
 		}
-		if c.retainOutcome && !c.links.awaitsReachable() { // each has said that it keeps the outcome, or hears of no later era before
+		// Each participant has either confirmed that it retains the outcome or is protected by an era hold.
+		if c.retainOutcome && !c.links.awaitsReachable() {
 			c.leaveEra()
 		}
 		if c.waiting > 0 {
@@ -183,7 +184,7 @@ func (c *Coordinator) proceed() {
 	}
 }
 
-// advance goes on with the program until it wants something from others.
+// advance resumes the program until it needs steps to be run or finishes.
 func (c *Coordinator) advance() {
 	if !c.deliver() {
 		c.failTooLarge()
@@ -210,8 +211,8 @@ func (c *Coordinator) advance() {
 	}
 }
 
-// conclude is after the program's end: every lock is held and every change made but for what
-// the program has left for the end.
+// conclude decides how to end the saga after its program has finished. Every lock is held and every change is made by
+// then, except for the steps that were deferred to the prepare request.
 func (c *Coordinator) conclude() {
 	switch writes := c.writes(); {
 	case writes && c.run.blocked != nil && !c.blockReported:
@@ -230,10 +231,10 @@ func (c *Coordinator) conclude() {
 		}
 	case writes:
 		c.commit()
-	case len(c.links) > 1 && c.env.Liveness.fenced(): // what it has read here may be older than the rest
+	case len(c.links) > 1 && c.env.Liveness.fenced(): // What it read locally may be older than what it read elsewhere.
 		c.failure, c.mustAbort = ErrDown, true
 	default:
-		c.reply() // nothing to decide: every read was of this moment
+		c.reply() // There is nothing to decide, because all reads were made under locks that are still held.
 		c.release()
 	}
 }
@@ -242,9 +243,9 @@ func (c *Coordinator) writes() bool {
 	return len(c.run.finalSteps) > 0 || c.run.blocked != nil || slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
 }
 
-// askToPrepare asks the participants that were not asked yet, and tells whether there are
-// any. Those on this node come first: see coordinator/participant. If all are on this node
-// nobody need be asked, but what the program has left for the end is to be done.
+// prepare sends prepare requests to the participants that have not had one, and reports whether there were any. The
+// local participant goes first; package participant explains why. A purely local saga needs no prepare phase, except to
+// run the steps that the program deferred.
 func (c *Coordinator) prepare() bool {
 	if !c.links.anyRemote(c.topo.Self) && len(c.run.finalSteps) == 0 {
 		return false
@@ -264,28 +265,28 @@ func (c *Coordinator) prepare() bool {
 	asked := false
 	for i := range c.links {
 		if !c.links[i].prepareSent {
-			c.began = now // who answers this is still there
+			c.began = now // A response to this request proves that the locks are still held.
 			c.sendRun(i, true)
 			asked = true
 		}
 	}
 	if !asked && c.run.finalHasReply {
 		c.run.finalHasReply = false
-		c.deliver() // conclude looks at the limit
+		c.deliver() // conclude checks the reply limit.
 	}
 	return asked
 }
 
-// commit tells all participants that the saga is committed. The client has its reply at once:
-// nobody can see the others before they have committed, as their keys are locked. It comes second,
-// as it must wait until what this node has changed is in its log.
+// commit tells all participants to commit and replies to the client without waiting for them. That is safe because
+// their keys stay locked until they have committed. The reply comes second, because it must wait until this node's
+// changes are in its log.
 func (c *Coordinator) commit() {
 	c.phase.to(committing)
 	c.broadcastDecision(engine.RequestCommit)
 	c.reply()
 }
 
-// tell tells all participants how the saga ends.
+// broadcastDecision sends the outcome to all participants.
 func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
 	c.enterEra()
 	for i := range c.links {
@@ -295,8 +296,8 @@ func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
 	}
 }
 
-// release ends a saga that has only read. A participant that does not hear of it asks, and
-// then has nothing to undo.
+// release ends a read-only saga without waiting for responses. A participant that misses the request will ask, and has
+// nothing to roll back.
 func (c *Coordinator) release() {
 	for i := range c.links {
 		l := &c.links[i]
@@ -307,8 +308,8 @@ func (c *Coordinator) release() {
 	c.phase.to(ended)
 }
 
-// enter makes the saga count in its era until it has committed everywhere. One that aborts need
-// not: who has forgotten that says No too.
+// enterEra counts the saga in its era until it has committed everywhere. An aborted saga need not be counted, because a
+// participant that has forgotten it votes no anyway.
 func (c *Coordinator) enterEra() {
 	if !c.inEra && !c.retainOutcome {
 		c.era, c.inEra = c.env.Eras.Enter(), true
@@ -334,19 +335,21 @@ func (c *Coordinator) post(f func()) {
 	c.port.Post(f)
 }
 
-// Posted goes on after the posted function has run.
+// PostDone resumes the saga after the function passed to Port.Post has run.
 func (c *Coordinator) PostDone() {
 	c.posted = false
 	c.abortIfWounded()
 	c.proceed()
 }
 
-// Stuck tells that the saga waits at locks of others, also of keys that only what it has left for the end needs.
+// WaitsForLocks reports whether the saga is waiting for another saga's locks, including those that only its deferred
+// steps need.
 func (c *Coordinator) WaitsForLocks() bool {
 	return (c.phase == running || c.phase == concluding) && slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.waitsForLocks })
 }
 
-// Tick sends orders again that were not answered since the last tick.
+// Tick resends the requests that have gone unanswered since the previous tick, and retries an attempt that was waiting
+// for a new topology.
 func (c *Coordinator) Tick() {
 	if c.phase == awaitingTopology {
 		c.beginAttempt()
@@ -361,8 +364,8 @@ func (c *Coordinator) Tick() {
 	c.proceed()
 }
 
-// Abandon ends a coordinator that is not to go on: its program is unwound. If it
-// panics once more, that tells nothing new, and must not stop the supervisor.
+// Abandon ends the coordinator in any phase and unwinds its program. It ignores a further panic during that, which adds
+// no information and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
 	c.leaveEra()
 	for i := range c.links {
@@ -375,7 +378,7 @@ func (c *Coordinator) Abandon() {
 	}
 }
 
-// reading tells whether steps only read.
+// readOnlySteps reports whether all steps are read-only.
 func readOnlySteps(steps []Step) bool {
 	return !slices.ContainsFunc(steps, func(s Step) bool { return s.Cmd.Flags&command.ReadOnly == 0 })
 }

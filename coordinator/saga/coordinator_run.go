@@ -8,56 +8,55 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// run is one run of a plan, or of a program as a coroutine. It is an executor. next runs it
-// until it wants something, which is then in steps or ask. The coordinator provides that and
-// calls next again.
+// run is one execution of a plan, or of a program as a coroutine. It implements executor. The method next runs it until
+// it needs something, which it leaves in steps or localCall. The coordinator provides that and calls next again.
 type run struct {
-	plan          *Plan // nil: it is a coroutine
+	plan          *Plan // nil for a coroutine
 	tx            Tx
-	call          Call // of a coroutine, with Block recording instead of blocking
+	call          Call // a coroutine's copy of the call, whose Block only records its argument
 	out           reply.Writer
 	blocked       *Blocked
-	onEventLoop   bool   // others wait for this goroutine
-	escalated     bool   // it was stopped, as it takes too long for this goroutine
-	undo          bool   // all that it has done is to be undone: see Proxy.Undo
-	finalSteps    []Step // which the shards carry out when they prepare: see Tx.Finish
-	finalHasReply bool   // to the final step is the end of out: see Tx.Last
+	onEventLoop   bool
+	escalated     bool   // It was stopped because it takes too long for this goroutine.
+	undo          bool   // All of its changes must be rolled back. See Proxy.Undo.
+	finalSteps    []Step // steps that the shards run when they prepare; see Tx.DoAtPrepare
+	finalHasReply bool   // The final step's reply completes out. See Tx.DoLast.
 
-	useWorkspace bool // the program may have a workspace: it is a script
-	confined     bool // it is a group of scripts that have their keys: it stops if it wants anything more
+	useWorkspace bool // The program is a script that may use a workspace.
+	confined     bool // It is a batch of scripts whose keys are loaded, and it escalates if it needs anything more.
 	workspace    *workspace
 	readahead    readahead
-	diverged     bool // it was stopped, and is to run again without a workspace
+	diverged     bool // It was stopped and must run again without a workspace.
 
-	tooLarge bool // it was stopped because it exceeded the reply limit
+	tooLarge bool // It was stopped because it exceeded the reply limit.
 
-	steps     []Step        // wanted, with
-	dest      *reply.Writer // where the replies go
-	localCall func()        // wanted: to be run where Call.Local lives
+	steps     []Step        // the steps that it waits for
+	dest      *reply.Writer // receives their replies
+	localCall func()        // a function that it needs to be run on the goroutine of Call.Local
 
 	coroutine
 }
 
-// coroutine runs a program until it wants something.
+// coroutine suspends and resumes a program.
 type coroutine struct {
-	interleaved bool // it runs with others, see runAbreast
+	interleaved bool // It is part of an interleaved batch. See runInterleaved.
 	yield       func(struct{}) bool
-	resume      func() (struct{}, bool) // false: the program has ended
+	resume      func() (struct{}, bool) // returns false once the program has finished
 	cancel      func()
 }
 
-// abandoned unwinds a program that is to be stopped.
+// abandoned is the panic value that unwinds a program that is being stopped.
 type abandoned struct{}
 
-// start returns a run of a program, which begins with the first next. If it hurries, it
-// stops rather than take long.
+// newRun returns a run of the call's program, which starts at the first call of next. On an event loop, the run
+// escalates instead of taking long.
 func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
 	r := &run{}
 	e.resetRun(r, call, onEventLoop, withWorkspace)
 	return r
 }
 
-// restart is start with the memory of a run that has ended.
+// resetRun is like newRun, but reuses the memory of a finished run.
 func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	*r = run{
 		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop, useWorkspace: withWorkspace,
@@ -97,7 +96,7 @@ func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	})
 }
 
-// begin makes r a run of a plan, with the memory of an earlier one.
+// resetForPlan makes r a run of a plan, reusing its buffers.
 func (r *run) resetForPlan(e *Env, call *Call, plan *Plan) {
 	r.plan, r.steps, r.dest = plan, nil, nil
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
@@ -108,7 +107,7 @@ func (r *run) resetForPlan(e *Env, call *Call, plan *Plan) {
 	r.out.Limit(r.tx.ReplyLimit())
 }
 
-// next lets the run go on; false: it has ended.
+// next resumes the run. It returns false once the run has finished.
 func (r *run) next() (more bool) {
 	if r.plan == nil {
 		_, more = r.resume()
@@ -130,14 +129,14 @@ func (r *run) next() (more bool) {
 	return false
 }
 
-// stop ends a run before its end.
+// stop unwinds an unfinished run.
 func (r *run) stop() {
 	if r.plan == nil {
 		r.cancel()
 	}
 }
 
-// want waits until the coordinator has provided what r wants.
+// await suspends the program until the coordinator has provided what it needs.
 func (r *run) await() {
 	if r.confined {
 		panic(escalate{})
@@ -157,10 +156,10 @@ func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
 	checkLimit(w)
 }
 
-// held implements executor.
+// lockedShards implements executor.
 func (r *run) lockedShards(*Tx) []*shard.Handle { return nil }
 
-// local implements executor.
+// runLocal implements executor.
 func (r *run) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 	checkLimit(t.Out)
 	if t.scripted && cmd.Flags&command.Sessionless != 0 {
@@ -171,8 +170,8 @@ func (r *run) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 	r.await()
 }
 
-// growStack gives a new goroutine the stack that a script needs. To let it grow step by step inside the interpreter, where each
-// frame has to be adjusted, took a twelfth of the CPU of EVAL over nodes.
+// growStack grows a new goroutine's stack to the size that a script needs, in one step. Growing it gradually inside the
+// interpreter, where every frame has to be adjusted, took about 8% of the CPU time of a cross-node EVAL.
 //
 //go:noinline
 func growStack(i int) byte {

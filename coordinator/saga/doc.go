@@ -1,42 +1,38 @@
-// Package saga carries out what spans shards: commands with several keys, EXEC
-// and scripts, each atomic and isolated.
+// Package saga executes the commands that span shards: multi-key commands, EXEC and scripts. Each of them is atomic and
+// isolated. Unlike in the usual saga pattern, no intermediate state is ever visible, because a saga here uses two-phase
+// locking and two-phase commit. Users see it as a transaction.
 //
-// Such a command is a Program: plain code that runs engine commands as Steps, each
-// on the shard of its key, and writes one reply. A program does not know how its
-// steps travel. There are two ways, with the same result:
+// A command is implemented as a Program: sequential code that runs engine commands as Steps, each on the shard of its
+// key, and writes one reply. A program does not depend on how its steps are executed. There are two modes, which give
+// the same result:
+//   - Inline: a Runner locks the mailboxes of all shards involved and runs the program on the caller's goroutine,
+//     without sending messages. If a shard is busy or remote, or a key is locked, the Runner gives up without any
+//     effect.
+//   - Coordinated: a Coordinator locks the keys on their shards, sends the steps there, makes one decision, and has all
+//     shards commit or roll back. Older sagas win conflicts (wound-wait), so there are no deadlocks. The Coordinator is
+//     a state machine that runs its program as a coroutine or as a Plan, which lets the simulator run it
+//     deterministically.
 //
-// Inline: a Runner becomes the owner of the mailboxes of all shards of its keys and
-// runs the program on the caller's goroutine. No message is sent. If a shard is busy
-// or a key is locked, the Runner gives up before anything is done.
+// # Coordinated mode
 //
-// By messages: a coordinator, one for each saga, locks the keys at their shards,
-// sends the steps there, decides once, and lets all shards commit or undo. Older
-// sagas win (wound-wait), so nothing deadlocks. The coordinator's engine is a state
-// machine that runs its program as a coroutine, or a Plan, so that simulations can
-// replay it.
+// A saga has one participant per node (see package participant). The Coordinator sends them these requests:
 //
-// # The way by messages
+//	Run      lock these keys, run these steps under a journal, and prepare if asked to
+//	Commit   make the changes final and unlock
+//	Abort    roll the changes back and unlock
 //
-// A Coordinator sends orders to the saga's participants, one a node (package participant),
-// and takes their answers:
+// The first round locks all keys that are known before the program runs, and runs the first steps. Other keys are
+// locked when a step uses them. No lock is released before the saga ends. A participant that has to wait for a lock
+// reports that, and wounds the younger sagas that hold the lock by notifying their coordinators. A wounded saga that is
+// itself waiting may be part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be
+// read-only share their locks.
 //
-//	Run      lock these keys, run these steps under a journal, and prepare if asked to: Ran
-//	Commit   make the changes final: Committed
-//	Abort    undo the changes and unlock: Aborted
+// The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
+// workspace, which is a private copy of those keys on the coordinator's node.
 //
-// The first round locks all keys that are known before the program runs, and runs its first
-// steps. Other keys are locked when a step uses them. No lock is released before the end. A
-// participant that has to wait for a lock says so (Waits), and wounds the younger sagas that
-// hold it: it sends their coordinators a Wound. A wounded saga that waits itself may be part
-// of a deadlock. It aborts and runs again with the same age. A call that is known to only
-// read shares its locks with others that do.
+// Any message may be lost, duplicated or delayed. A coordinator resends a request until it gets a response, and
+// participants never execute a request twice. Each run of a program is a numbered attempt, which identifies the
+// messages of earlier runs.
 //
-// Calls of several clients whose steps are known may run as one saga, a Group. A script whose
-// keys are declared runs in a workspace, at the coordinator.
-//
-// Any message may be lost, doubled or late. A coordinator repeats an order until it is
-// answered, and participants ignore orders that they have carried out. Each run of a program
-// is an attempt with a number, by which messages of earlier runs are recognized.
-//
-// Package participant tells how a saga commits, and what happens if its coordinator is lost.
+// Package participant describes how a saga commits and what happens if its coordinator is lost.
 package saga

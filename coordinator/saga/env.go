@@ -17,80 +17,79 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Env is what all sagas of a node share.
+// Env holds the state that all sagas of a node share.
 type Env struct {
 	Table *command.Table
 	Slots *topology.Slots
-	// Where is the newest directory: which member has a shard.
+	// Topology holds the latest topology, which maps shards to their primaries.
 	Topology *topology.Store
 	Shards   []*shard.Handle
 
-	Log           *changelog.Log // of changes, nil: the node has none
+	Log           *changelog.Log // the node's change log, or nil
 	Scripts       *script.Engine
 	ScriptTracker *ScriptTracker
-	// ScriptsDebug lets scripts call DEBUG, for tests of their replies.
+	// ScriptsDebug allows scripts to call DEBUG, so that tests can check how replies are converted.
 	ScriptsDebug atomic.Bool
 	Dial         Dial // for MIGRATE
-	// Tracking tells clients which copies of keys are out of date. It is nil where no client can have any.
+	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
 	Tracking *engine.Tracking
-	// Ran takes the commands that a script has called, once it has ended. It keeps nothing of the list. It may be nil.
+	// OnScriptCalls, if not nil, receives the commands that a script called once the script has finished. It must not
+	// retain the slice.
 	OnScriptCalls func(calls []ScriptCall)
-	// Denied takes what a script was denied, on the goroutine of its client. Calls with a User need it.
+	// OnDenied receives the ACL denials of scripts, on the client's goroutine. It must be set if any call has a User.
 	OnDenied func(client Local, user *acl.User, d acl.Denial)
-	// Monitored tells that somebody wants to see the commands that scripts call, with their words.
+	// Monitored is set while a MONITOR client needs the commands that scripts call, with their arguments.
 	Monitored atomic.Bool
-	// Emptied tells clients to forget all copies, as databases were emptied or exchanged. It may be nil.
+	// InvalidateAll, if not nil, tells clients to drop all cached keys because databases were flushed or swapped.
 	InvalidateAll func()
-	// Flushed is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil if the reply
-	// need not wait. It may be nil.
+	// OnFlushAll, if not nil, is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil
+	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 
 	Liveness Liveness
-	// Tally counts the keys of this node's shards; nil: they are not counted.
+	// Tally counts the keys in this node's shards. It may be nil.
 	Tally *engine.KeyCounter
 	// Memory keeps the node within its maxmemory.
 	Memory *shard.Memory
-	// KeyCounters keeps the counters of the shards that this node has closed.
+	// KeyCounters accumulates the counters of the shards that this node has closed.
 	KeyCounters engine.NodeCounters
 
-	// Cold tells that the node has so many keys that prefetching is worth its cost, see
-	// shard.ColdKeys.
+	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
 	Cold   atomic.Bool
 	Slices SliceLimits
 
 	// Config is the configuration of the shards.
 	Config atomic.Pointer[engine.Config]
-	// NewWorkspace returns an empty engine for a workspace, with all slots; nil: scripts run
-	// without workspaces.
+	// NewWorkspace returns an empty engine that covers all slots. If it is nil, scripts run without workspaces.
 	NewWorkspace func() *engine.Engine
 
-	// Eras tell participants what they may forget.
+	// Eras tells participants which outcomes they may forget.
 	Eras participant.Eras
 
-	lastID      atomic.Uint64 // the last identity of a saga, without the process
-	lastAttempt atomic.Uint64 // the last attempt of any saga
-	lastSeed    atomic.Uint32 // the last of scripts
+	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
+	lastAttempt atomic.Uint64 // the latest attempt number of any saga
+	lastSeed    atomic.Uint32 // the number of script seeds issued
 
 	registry
 
 	workspaces chan *workspace
 }
 
-// registry has what the package knows of commands. Its slices are by command.Info.ID.
+// registry holds what this package knows about each command. Its slices are indexed by command.Info.ID.
 type registry struct {
 	programs      []Program
 	plans         []*Plan
-	singleKey     []*command.Info          // Plan.One
-	fastPaths     []func(*Env, *Call) bool // Command.Glance
+	singleKey     []*command.Info          // see Plan.SingleKey
+	fastPaths     []func(*Env, *Call) bool // see Command.FastPath
 	commands      []Command
-	workspaceSafe []bool // see the function inWorkspace
+	workspaceSafe []bool // see isWorkspaceSafe
 	byName        map[string]*command.Info
-	batchCmd      *command.Info // nil if the table has none
-	repeatCmd     *command.Info // the same
-	DBSize        *command.Info // the same
+	batchCmd      *command.Info // nil if it is not in the table
+	repeatCmd     *command.Info // nil if it is not in the table
+	DBSize        *command.Info // nil if it is not in the table
 }
 
-// NewEnv returns an Env in which the table's commands have their programs.
+// NewEnv returns an Env that binds the commands in the table to their programs.
 func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
 		Table:    table,
@@ -132,31 +131,31 @@ func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle,
 	return e
 }
 
-// Open sets the node's shards. Meanwhile others may use e.Where, and nothing else of e.
+// Open sets the node's shards. While it runs, other goroutines may use only e.Topology.
 func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
 	e.Topology.Reset(topology.SingleNode(slots))
 	e.Memory.SetShards(shards)
 }
 
-// scriptSeed returns the seed of a script's math.random. Each script gets another one and, as in
-// Redis, the same sequence of seeds begins with each start of the node.
+// scriptSeed returns the seed for a script's math.random. Each script gets a different seed and, as in Redis, the
+// sequence of seeds is the same after every start of the node.
 func (e *Env) scriptSeed() uint32 {
-	const odd = 0x9e3779b1 // near 2^32 divided by the golden ratio: spreads successive seeds
+	const odd = 0x9e3779b1 // about 2^32 divided by the golden ratio, which spreads consecutive seeds
 	return (e.lastSeed.Add(1) - 1) * odd
 }
 
-// The identity of a saga has the milliseconds since idEpoch, a sequence number within the
-// millisecond, and the number of the coordinator's process. No identity is used twice: within a
-// process they grow, and another process has another number, whatever its clock says.
+// A saga ID consists of the milliseconds since idEpoch, a sequence number within that millisecond, and the
+// coordinator's incarnation. IDs are never reused: they increase within one incarnation, and other incarnations differ
+// in the low bits regardless of their clocks.
 const (
-	idEpoch           = 1_577_836_800_000 // 2020-01-01, Unix milliseconds
+	idEpoch           = 1_577_836_800_000 // 2020-01-01 in Unix milliseconds
 	idIncarnationBits = 14
-	idSerialBits      = 9 // with more sagas in a millisecond, identities run ahead of the clock
+	idSerialBits      = 9 // If a millisecond has more sagas than fit, IDs run ahead of the clock.
 )
 
-// NewID returns the identity of a new saga. It is also its age, among all nodes' sagas as exactly
-// as their clocks agree. now is in Unix milliseconds.
+// NewID returns the ID of a new saga. The ID also serves as the saga's age, which is comparable across nodes to the
+// extent that their clocks agree. The time now is in Unix milliseconds.
 func (e *Env) NewID(now int64) engine.SagaID {
 	for {
 		was := e.lastID.Load()
@@ -167,15 +166,15 @@ func (e *Env) NewID(now int64) engine.SagaID {
 	}
 }
 
-// directory returns the newest directory.
+// topology returns the latest topology.
 func (e *Env) topology() *topology.Topology {
 	if e.Topology == nil {
-		return topology.SingleNode(e.Slots) // in tests of a coordinator alone
+		return topology.SingleNode(e.Slots) // This happens only in unit tests of a coordinator.
 	}
 	return e.Topology.Load()
 }
 
-// Process returns the number of this process, 0 before the node is a member.
+// Incarnation returns the incarnation ID of this process, or 0 until the node has joined a cluster.
 func (e *Env) Incarnation() topology.IncarnationID {
 	if me := e.topology().LocalMember(); me != nil {
 		return me.IncarnationID
@@ -183,25 +182,25 @@ func (e *Env) Incarnation() topology.IncarnationID {
 	return 0
 }
 
-// ProcessOf returns the process that coordinates a saga.
+// IncarnationOf returns the incarnation that coordinates a saga.
 func IncarnationOf(id engine.SagaID) topology.IncarnationID {
 	return topology.IncarnationID(id & (1<<idIncarnationBits - 1))
 }
 
-// Find returns a command by its full name. It panics if there is none, as names come from the
-// code.
+// Find returns the command with the given full name. It panics if there is none, because names come from the code and
+// not from clients.
 func (e *Env) Find(name string) *command.Info {
 	info := e.byName[name]
 	if info == nil {
-		panic("saga: no command " + name + " in the table")
+		panic("saga: command " + name + " is not in the table")
 	}
 	return info
 }
 
-// ShardOf returns the shard that owns key.
+// ShardOf returns the index of the shard that holds key.
 func (e *Env) ShardOf(key []byte) int { return e.Slots.Shard(slot.Of(key)) }
 
-// strange tells whether the node of a step's shard does not know the step's command.
+// unsupportedSteps reports whether any step would go to a node that does not support its command.
 func (e *Env) unsupportedSteps(steps []Step) bool {
 	if e.Topology == nil {
 		return false
@@ -216,7 +215,7 @@ func (e *Env) unsupportedSteps(steps []Step) bool {
 	})
 }
 
-// KeyAt returns the position of the key of a command with one key, 0 if it has none.
+// KeyAt returns the position of the key in a single-key command, or 0 if it has none.
 func (e *Env) KeyAt(cmd *command.Info, args [][]byte) int {
 	if cmd.KeyPos > 0 {
 		return cmd.KeyPos
@@ -229,5 +228,5 @@ func (e *Env) KeyAt(cmd *command.Info, args [][]byte) int {
 	return keys[0].Pos
 }
 
-// Dial connects to another server. Each Read and Write of the connection fails after the timeout.
+// Dial connects to another server. The timeout also applies to each Read and Write on the connection.
 type Dial func(host, port string, timeout time.Duration) (io.ReadWriteCloser, error)

@@ -4,17 +4,18 @@ import "github.com/troupedb/troupe/shard/reply"
 
 // The replies to calls that have failed as a whole.
 const (
-	// ErrUndone: a defect or a crash has ended the call.
-	ErrRolledBack reply.Error = "ERR internal error: the command was stopped and all of it undone"
-	// ErrDown: the call needs a shard whose node is down. Nothing was done.
-	ErrDown reply.Error = "CLUSTERDOWN The node that has one of the keys is down; nothing was done"
-	// ErrOlder: the node of a shard does not know a command that the call needs. Nothing was done.
-	ErrUnsupported reply.Error = "ERR A node that this command needs runs an older version of troupe, which does not know it; nothing was done"
-	// ErrUnknown: the call may have been carried out.
-	ErrUnknown reply.Error = "UNKNOWN The node that has the key went down; it is unknown whether the command was carried out"
+	// ErrRolledBack means that a bug or a crash aborted the call.
+	ErrRolledBack reply.Error = "ERR internal error: the command was aborted and rolled back"
+	// ErrDown means that the call needs a shard whose primary is down. The call had no effect.
+	ErrDown reply.Error = "CLUSTERDOWN The primary for one of the keys is down; the command had no effect"
+	// ErrUnsupported means that the primary of a shard does not support a command that the call needs. The call had no
+	// effect.
+	ErrUnsupported reply.Error = "ERR This command needs a node that runs an older version of Troupe and does not support it; the command had no effect"
+	// ErrUnknown means that the call may or may not have been executed.
+	ErrUnknown reply.Error = "UNKNOWN The primary for one of the keys went down; the command may or may not have been executed"
 )
 
-// Undone tells whether a reply says that the call has failed and nothing was done.
+// HadNoEffect reports whether a reply says that the call failed without any effect.
 func HadNoEffect(out []byte) bool {
 	return reply.Is(out, ErrDown) || reply.Is(out, ErrRolledBack) || reply.Is(out, ErrUnsupported) ||
 		reply.Is(out, reply.ErrTooLarge) || reply.Is(out, reply.ErrNotRetried)

@@ -25,38 +25,36 @@ const (
 	errScriptWrite   reply.Error = "ERR Write commands are not allowed from read-only scripts."
 )
 
-// inlineSteps is how many Lua instructions a script may take while it keeps an
-// event loop: a few milliseconds. A longer one is undone and runs by messages,
-// where it keeps nobody but those who want its keys.
+// inlineSteps is how many Lua instructions a script may execute on an event loop, which takes a few milliseconds. A
+// longer script is rolled back and runs again as an actor, where it delays only the clients that need its keys.
 const inlineSteps = 200_000
 
-// inlineTicks is how many ticks a script may see go by while it keeps an event
-// loop: the commands that it calls may be long, however few its instructions.
+// inlineTicks is how many ticks may pass while a script runs on an event loop. It is needed because a script with few
+// instructions may still call slow commands.
 const inlineTicks = 2
 
-// unwinding is the panic of an executor on its way through the Lua interpreter,
-// which would swallow anything but an Abort.
+// unwinding carries an executor's panic through the Lua interpreter, which swallows every panic except a script.Abort.
 type unwinding struct{ panicked any }
 
 func (u *unwinding) Error() string { return fmt.Sprint("unwinding: ", u.panicked) }
 
-// tooLong is the reason of a script that has to leave its event loop.
+// tooLong is the abort reason of a script that must leave its event loop.
 var tooLong = &unwinding{escalate{}}
 
-// scriptRun is what a run of a script needs, kept by its Tx for the next one.
+// scriptRun holds the state of a script execution. A Tx reuses it for its next script.
 type scriptRun struct {
 	req    script.Request
 	caller scriptCaller
-	keys   []command.KeyPos // for acl.User.Check
+	keys   []command.KeyPos // scratch space for acl.User.Check
 }
 
-// eval is EVAL and EVAL_RO.
+// eval implements EVAL and EVAL_RO.
 func eval(t *Tx) { t.runScript(script.Request{Body: t.Args[1]}) }
 
-// evalSHA is EVALSHA and EVALSHA_RO.
+// evalSHA implements EVALSHA and EVALSHA_RO.
 func evalSHA(t *Tx) { t.runScript(script.Request{SHA: t.Args[1]}) }
 
-// fcall is FCALL and FCALL_RO.
+// fcall implements FCALL and FCALL_RO.
 func fcall(t *Tx) {
 	f := t.Functions().Find(t.Args[1])
 	if f == nil {
@@ -77,10 +75,11 @@ func (t *Tx) Functions() *script.Functions {
 // UseFunctions sets the libraries for the rest of this transaction.
 func (t *Tx) UseFunctions(set *script.Functions) { t.functions = set }
 
-// InScript tells whether a script has called the command that runs now.
+// InScript reports whether the running command was called by a script.
 func (t *Tx) InScript() bool { return t.scripted }
 
-// Complete gives a request what the command with these words says beside its code: keys, arguments, and whether it only reads.
+// ParseScriptArgs sets the keys, arguments and read-only flag of req from an EVAL or FCALL command. It returns an error
+// reply if numkeys is invalid, and "" otherwise.
 func ParseScriptArgs(req *script.Request, cmd *command.Info, args [][]byte) reply.Error {
 	n, ok := num.ParseInt(args[2])
 	rest := args[3:]
@@ -98,7 +97,7 @@ func ParseScriptArgs(req *script.Request, cmd *command.Info, args [][]byte) repl
 	return ""
 }
 
-// beginScript makes t the transaction of a script, and returns the script's flags.
+// beginScript prepares t to run a script and returns the script's flags.
 func (t *Tx) beginScript(what *script.Request) script.Flags {
 	if t.script == nil {
 		t.script = &scriptRun{}
@@ -147,7 +146,7 @@ func (t *Tx) runScript(what script.Request) {
 	}
 }
 
-// wallTime returns the time of day in Unix milliseconds.
+// wallTime returns the wall-clock time in Unix milliseconds.
 func (t *Tx) wallTime() int64 {
 	if wall := t.env.Liveness.Wall; wall != nil {
 		return wall()
@@ -155,14 +154,15 @@ func (t *Tx) wallTime() int64 {
 	return t.Now
 }
 
-// setWaiting tells Running whether the script that t runs, if there is one, waits instead of executing.
+// setWaiting tells the ScriptTracker whether the script that t runs is waiting instead of executing. It does nothing if
+// no tracked script is running.
 func (t *Tx) setWaiting(waiting bool) {
 	if t.script != nil && t.script.caller.running != nil {
 		t.env.ScriptTracker.setWaiting(t.script.caller.running, waiting, t.wallTime())
 	}
 }
 
-// unwind goes on with the panic that has ended a script.
+// repanic resumes the panic that aborted a script, if err carries one.
 func repanic(err error) {
 	var u *unwinding
 	if errors.As(err, &u) {
@@ -170,7 +170,8 @@ func repanic(err error) {
 	}
 }
 
-// FlagsOf returns the flags of a command with these words. For scripts and functions they depend on what these declare.
+// FlagsOf returns the flags of a command with the given arguments. For scripts and functions, they depend on the flags
+// that the code declares.
 func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	var req script.Request
 	switch cmd.Spec {
@@ -186,7 +187,7 @@ func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	return applyScriptFlags(cmd.Flags, declaredFlags(e.Scripts, &req))
 }
 
-// withDeclared returns the flags of a command that runs a script with these flags.
+// applyScriptFlags adjusts a command's flags for the flags that its script declares.
 func applyScriptFlags(flags command.Flag, own script.Flags) command.Flag {
 	if own&script.AllowStale == 0 {
 		flags &^= command.Stale
@@ -202,7 +203,8 @@ func applyScriptFlags(flags command.Flag, own script.Flags) command.Flag {
 	return flags | command.Write | command.DenyOOM
 }
 
-// declared returns the flags of the function, or those in the script's first line. One that cannot be read is refused by Run.
+// declaredFlags returns the flags of a function, or those in a script's shebang line. It ignores an invalid shebang,
+// which script.Engine.Run rejects later.
 func declaredFlags(scripts *script.Engine, req *script.Request) script.Flags {
 	if req.Function != nil {
 		return req.Function.Flags
@@ -223,17 +225,17 @@ func declaredFlags(scripts *script.Engine, req *script.Request) script.Flags {
 	return flags
 }
 
-// scriptCaller runs redis.call inside the script's saga.
+// scriptCaller executes redis.call within the script's saga.
 type scriptCaller struct {
 	t            *Tx
 	readOnly     bool
-	allowOOM     bool           // it may write though there is no memory
-	wrote        bool           // after the first write a script is not stopped in the middle
-	read         bool           // it has called a command that only reads, and the shards know that
+	allowOOM     bool           // The script may write even when memory is full.
+	wrote        bool           // After its first write, a script is no longer subject to admission checks.
+	read         bool           // The script has read, and its declared keys are being tracked.
 	running      *runningScript // nil on an event loop
 	calls        []ScriptCall
-	monitorBytes int    // bytes of words in calls
-	startTick    uint64 // tick in which it began there
+	monitorBytes int    // the size of the arguments saved in calls
+	startTick    uint64 // the tick at which the script started on the event loop
 }
 
 // Overdue implements script.Preemptor.
@@ -283,14 +285,14 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	}
 }
 
-// reject answers a command that the script may not call; info is nil if there is no such command.
+// reject replies with an error to a command that the script may not call. If the command does not exist, info is nil.
 func (c *scriptCaller) reject(info *command.Info, reason reply.Error, w *reply.Writer) {
 	from := len(w.Buf)
 	w.Error(reason)
 	c.recordCall(ScriptCall{Cmd: info, Rejected: true}, w.Buf[from:])
 }
 
-// note keeps a call and its answer for the statistics.
+// recordCall records a call and its result for the statistics.
 func (c *scriptCaller) recordCall(call ScriptCall, response []byte) {
 	if len(c.calls) == maxCalls {
 		return
@@ -302,7 +304,8 @@ func (c *scriptCaller) recordCall(call ScriptCall, response []byte) {
 	c.calls = append(c.calls, call)
 }
 
-// passedOn forgets the error of the last call if the script's own reply is that error, as the reply is counted.
+// clearPropagatedError clears the error of the last call if the script returns that same error. The script's reply is
+// counted too, so the error would otherwise count twice.
 func (c *scriptCaller) clearPropagatedError(response []byte) {
 	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
 		c.calls[n].Error = nil
@@ -311,24 +314,24 @@ func (c *scriptCaller) clearPropagatedError(response []byte) {
 
 // ScriptCall is a command that a script has called.
 type ScriptCall struct {
-	Cmd      *command.Info // nil: there is no such command
+	Cmd      *command.Info // nil for an unknown command
 	Failed   bool
-	Rejected bool   // it has failed before it ran
-	Error    []byte // an error reply with the code of the one that the script has caught, else nil
+	Rejected bool   // The command failed before it ran.
+	Error    []byte // an error reply with only the code of the error that the script caught, or nil
 	DB       int
-	Args     [][]byte // nil: nobody wants to see them
+	Args     [][]byte // nil unless a client is monitoring
 }
 
 const (
-	// maxCalls is how many calls of one script are counted.
+	// maxCalls is the most calls of one script that are recorded.
 	maxCalls = 1 << 16
-	// maxShown is how many bytes of words one script keeps for those who monitor. Of later calls they see the names.
+	// maxMonitorBytes limits the arguments that one script saves for MONITOR. Later calls are shown by name only.
 	maxMonitorBytes = 16 << 20
 	// sliceHeaderBytes is what each kept argument costs in addition to its content, even if it is empty.
 	sliceHeaderBytes = 24
 )
 
-// shown returns what those who monitor see of a call, nil: there are none, or it is none of their business.
+// monitorArgs returns a copy of a call's arguments for MONITOR, or nil if no client is monitoring.
 func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	if !c.t.env.Monitored.Load() {
 		return nil
@@ -342,7 +345,7 @@ func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	return argbuf.Clone(args)
 }
 
-// gate asks whether the node has what the command needs.
+// admit asks the call's Policy whether the command may run now, and returns the error if it may not.
 func (c *scriptCaller) admit(info *command.Info) reply.Error {
 	if c.t.Call.Admit != nil && !c.wrote {
 		flags := info.Flags
@@ -382,5 +385,5 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	return info, ""
 }
 
-// hurried implements executor.
+// mustNotBlock implements executor.
 func (r *run) mustNotBlock() bool { return r.onEventLoop }

@@ -6,23 +6,23 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Evaluates tells whether a command is EVAL, or one of its kin that runs a script and not a function.
+// IsEval reports whether cmd is EVAL, EVALSHA or one of their read-only variants.
 func IsEval(cmd *command.Info) bool {
 	return cmd.Spec == &evalSpec || cmd.Spec == &evalRoSpec || cmd.Spec == &evalshaSpec || cmd.Spec == &evalshaRoSpec
 }
 
-// Proxy carries out the commands of a script that runs outside of its saga, as one does that is debugged. It is for a program
-// that an actor runs.
+// Proxy executes the commands of a script that runs outside its saga, as a script under the debugger does. It may be
+// used only by a program that runs as an actor.
 type Proxy struct{ c *scriptCaller }
 
-// NewProxy returns the proxy of a script in this run of a program.
+// NewProxy returns a Proxy that runs the commands of the script req within t.
 func NewProxy(t *Tx, req *script.Request) Proxy {
 	t.beginScript(req)
-	t.script.caller.running = &runningScript{} // which SCRIPT KILL does not know
+	t.script.caller.running = &runningScript{} // It is not registered, so SCRIPT KILL cannot see it.
 	return Proxy{&t.script.caller}
 }
 
-// Call is redis.call: it appends the reply to w.
+// Call implements redis.call and appends the reply to w.
 func (p Proxy) Call(args [][]byte, w *reply.Writer) {
 	defer func() {
 		r := recover()
@@ -36,5 +36,5 @@ func (p Proxy) Call(args [][]byte, w *reply.Writer) {
 	p.c.Call(args, w, true)
 }
 
-// Undo makes the saga undo all that it has done once the program has returned. Its reply is ErrUndone then.
+// Undo makes the saga roll back once the program returns. The client then gets ErrRolledBack.
 func (p Proxy) Undo() { p.c.t.exec.(*run).undo = true }

@@ -1,15 +1,14 @@
 package saga
 
-// Killing is what KillSlow has found and done.
+// KillResult reports what KillSlow found and did.
 type KillResult struct {
 	Running, Slow, Killed int
-	// Oldest is since when the one that runs for the longest does, Unix milliseconds,
-	// 0: none runs.
+	// Oldest is the start time of the longest-running script in Unix milliseconds, or 0 if none is running.
 	Oldest int64
 }
 
-// KillSlow ends the scripts of a kind that are slow, but for those that have written: where
-// there are several nodes, which script is to end depends on all of them.
+// KillSlow kills the slow scripts of a kind that have not written. Unlike Kill, it does not fall back to the oldest
+// script, because in a cluster that choice depends on all nodes.
 func (r *ScriptTracker) KillSlow(kind ScriptKind) (k KillResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

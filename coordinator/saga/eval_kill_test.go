@@ -5,7 +5,7 @@ import "testing"
 func TestKillSlowSparesOthers(t *testing.T) {
 	r := &ScriptTracker{}
 	if k := r.KillSlow(EvalScript); k != (KillResult{}) {
-		t.Errorf("nothing runs: %+v", k)
+		t.Errorf("with no scripts: %+v", k)
 	}
 	r.Tick(1000, 500)
 	slow, wrote := r.begin(1, 1000, nil), r.begin(2, 1000, nil)
@@ -13,13 +13,13 @@ func TestKillSlowSparesOthers(t *testing.T) {
 	fast := r.begin(3, 1200, nil)
 	r.mayWrite(wrote)
 	if k := r.KillSlow(EvalScript); k != (KillResult{Running: 3, Oldest: 1000}) || slow.kill.Load() || fast.kill.Load() {
-		t.Errorf("none is slow: %+v", k)
+		t.Errorf("with no slow scripts: %+v", k)
 	}
 	r.Tick(1600, 500)
 	if k := r.KillSlow(EvalScript); k != (KillResult{Running: 3, Slow: 2, Killed: 1, Oldest: 1000}) {
-		t.Errorf("two are slow, one has written: %+v", k)
+		t.Errorf("with two slow scripts, one of which has written: %+v", k)
 	}
 	if !slow.kill.Load() || fast.kill.Load() || wrote.kill.Load() {
-		t.Error("the wrong ones are killed")
+		t.Error("the wrong scripts were killed")
 	}
 }

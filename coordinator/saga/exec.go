@@ -11,8 +11,8 @@ var transactionCommands = []Command{
 	{Spec: &execSpec, Run: runExec, Plan: &Plan{Fits: isSimpleExec, Steps: queuedSteps, AppendReplies: true}},
 }
 
-// execRow is the command that a gateway calls for EXEC, with the connection's queue. EXEC's own row
-// is the gateway's.
+// execSpec is the internal command that the gateway calls for EXEC, with the connection's queued commands. The gateway
+// defines the spec of EXEC itself.
 var execSpec = command.Spec{
 	Name:   ExecName,
 	Number: 274,
@@ -22,9 +22,9 @@ var execSpec = command.Spec{
 	Route:  command.RouteSaga,
 }
 
-// transaction runs the queue of its call, if nothing that the call watches has changed.
-// If a command fails, its reply is the error and the others run, as in Redis. A SELECT among them
-// holds for the commands after it, and after EXEC.
+// runExec runs the queued commands of a transaction if none of its watched keys has changed. As in Redis, a command
+// that fails replies with its error and the others still run. A SELECT applies to the commands after it and remains in
+// effect after EXEC.
 func runExec(t *Tx) {
 	if !watchesUnchanged(t, t.Call.Watches) {
 		t.Out.NullArray()
@@ -47,12 +47,13 @@ func runExec(t *Tx) {
 	}
 }
 
-// singles returns the steps for the commands on one key each with which a queue begins. They take one round together.
+// leadingSingleKeySteps returns the steps for the single-key commands at the start of a queue. They can all run in one
+// round.
 func leadingSingleKeySteps(t *Tx, queue []Queued) []Step {
 	t.steps = t.steps[:0]
 	for i := range queue {
 		cmd, args := queue[i].Cmd, queue[i].Args
-		if cmd.Flags&command.Write != 0 { // a read as an internal step would not count for CLIENT TRACKING
+		if cmd.Flags&command.Write != 0 { // A read that ran as an internal step would not count for CLIENT TRACKING.
 			cmd = t.env.SingleKeyCommand(cmd, len(args))
 		}
 		if cmd.Route != command.RouteSingle || cmd.KeyPos <= 0 {
@@ -63,15 +64,15 @@ func leadingSingleKeySteps(t *Tx, queue []Queued) []Step {
 	return t.steps
 }
 
-// plain tells whether a transaction has only commands on one key each, and watches nothing.
+// isSimpleExec reports whether a transaction has only single-key commands and no watches.
 func isSimpleExec(call *Call) bool {
 	return len(call.Watches) == 0 && !slices.ContainsFunc(call.Queue, func(q Queued) bool {
 		return q.Cmd.Route != command.RouteSingle || q.Cmd.KeyPos <= 0
 	})
 }
 
-// queued returns the commands of a plain transaction. They can all be sent at once, as none depends
-// on one at another shard.
+// queuedSteps returns the steps of a simple transaction. They can all be sent at once, because none depends on a step
+// on another shard.
 func queuedSteps(t *Tx) []Step {
 	t.Out.Array(len(t.Call.Queue))
 	steps := t.Steps(len(t.Call.Queue))
@@ -82,7 +83,7 @@ func queuedSteps(t *Tx) []Step {
 	return steps
 }
 
-// unchanged tells whether no watched key has changed since its WATCH.
+// watchesUnchanged reports whether every watched key is unchanged since its WATCH.
 func watchesUnchanged(t *Tx, watches []Watch) bool {
 	if len(watches) == 0 {
 		return true

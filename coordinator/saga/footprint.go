@@ -9,12 +9,12 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// footprint has the keys and shards that a call is known to use before it runs.
+// footprint holds the keys and shards that a call is known to use before it runs.
 type footprint struct {
 	env  *Env
 	keys []keyRef
 	need shardSet
-	// whole has the shards whose keys the call needs all.
+	// whole holds the shards in which the call needs every key.
 	whole      shardSet
 	keyScratch []command.KeyPos
 }
@@ -23,7 +23,7 @@ func (e *Env) newFootprint() footprint {
 	return footprint{env: e, need: e.newShardSet(), whole: e.newShardSet()}
 }
 
-// keyRef is a key of a call, and its shard.
+// keyRef is a key of a call, along with its shard.
 type keyRef struct {
 	name  []byte
 	db    int
@@ -46,7 +46,7 @@ func (s shardSet) each(f func(int)) {
 
 func (e *Env) newShardSet() shardSet { return make(shardSet, (e.Slots.Shards()+63)/64) }
 
-// collect finds the keys and shards of a call, or of a group.
+// collect computes the footprint of a call or a batch.
 func (f *footprint) collect(call *Call) {
 	clear(f.need)
 	clear(f.whole)
@@ -86,8 +86,8 @@ func (f *footprint) add(call *Call) {
 	}
 }
 
-// Begins returns the slot with which a call begins that uses shards one after the other, as SCAN does; false: it does not, or
-// it is only about this node.
+// StartSlot returns the first slot of a call that visits shards one at a time, as SCAN does. It returns false if the
+// call is not of that kind or is scoped to this node.
 func (r *registry) StartSlot(call *Call) (in uint16, ok bool) {
 	begins := r.commands[call.Cmd.ID].StartSlot
 	if begins == nil || call.NodeScope != nil {
@@ -96,7 +96,7 @@ func (r *registry) StartSlot(call *Call) (in uint16, ok bool) {
 	return begins(call.Args)
 }
 
-// anywhere tells whether the call may find keys on any shard.
+// mayUseAnyShard reports whether the call may discover keys on any shard.
 func (f *footprint) mayUseAnyShard(call *Call) bool {
 	finds := func(cmd *command.Info, args [][]byte) bool {
 		anywhere := f.env.commands[cmd.ID].AnyShard
@@ -105,11 +105,11 @@ func (f *footprint) mayUseAnyShard(call *Call) bool {
 	return finds(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return finds(q.Cmd, q.Args) })
 }
 
-// selectName is the command that changes the database of those after it in a transaction.
+// selectName is the name of SELECT, which changes the database for the rest of a transaction.
 const selectName = "select"
 
-// selectedDB returns the database after SELECT with these arguments. With invalid ones SELECT fails,
-// and the database stays db.
+// selectedDB returns the database after a SELECT with the given arguments. If they are invalid, SELECT fails and the
+// result is db.
 func selectedDB(args [][]byte, db int) int {
 	if n, ok := num.ParseInt(args[1]); ok && n >= 0 && n < keyspace.Databases {
 		return int(n)
@@ -140,7 +140,7 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 	}
 	keys, err := command.Keys(cmd, args, f.keyScratch[:0])
 	if err != nil {
-		return // the program finds the same error and replies with it
+		return // The program finds the same error and replies with it.
 	}
 	f.keyScratch = keys[:0]
 	for i := range keys {

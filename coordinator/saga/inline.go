@@ -13,24 +13,23 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Runner runs calls inline, on the goroutine of one event loop. It is reused, and not safe for
-// concurrent use.
+// Runner executes calls inline, on the goroutine of one event loop. It is reusable but not safe for concurrent use.
 type Runner struct {
 	footprint
 	tx         Tx
 	locked     shardSet
-	heldShards []*shard.Handle // see held
+	heldShards []*shard.Handle // the result buffer of lockedShards
 
 	journaling bool
-	committed  bool               // the last call has ended, and will not be undone
-	tooLarge   bool               // the last call was undone because it exceeded the reply limit
+	committed  bool               // The last call finished and will not be rolled back.
+	tooLarge   bool               // The last call was rolled back because it exceeded the reply limit.
 	journals   []keyspace.Journal // by shard
 	request    engine.Request
 	prefetcher keyspace.Prefetcher
 	recording  recording
 }
 
-// NewRunner returns a runner for one goroutine.
+// NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
 	return &Runner{
 		footprint: e.newFootprint(), locked: e.newShardSet(),
@@ -38,17 +37,18 @@ func (e *Env) NewRunner() *Runner {
 	}
 }
 
-// keptScratch is how many bytes of a buffer for steps' replies are kept between calls.
+// maxScratchBytes is the largest buffer for step replies that is kept between calls.
 const maxScratchBytes = 1 << 20
 
-// escalate unwinds a program that must go on by messages.
+// escalate is the panic value that unwinds a program that cannot continue where it is running. An inline call restarts
+// in coordinated mode, and a call on an event loop restarts as an actor.
 type escalate struct{}
 
-// Undone tells, after Inline has panicked, whether the call was undone.
+// RolledBack reports whether the call was rolled back. It is meaningful only after Inline has panicked.
 func (r *Runner) RolledBack() bool { return !r.committed }
 
-// Inline runs the call. It returns false, and has done nothing, if the call must go by messages.
-// A panic of the program reaches the caller.
+// Inline executes the call on the calling goroutine. It returns false, without any effect, if the call needs a
+// coordinator. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
 	r.recording.begin()
@@ -75,8 +75,8 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	return true
 }
 
-// writes tells whether the call may write. Then it runs with journals: it has to be undone if
-// it panics, or finds out that it must go by messages.
+// mayWrite reports whether the call may write. Such a call runs with journals, because it must be rolled back if it
+// panics or turns out to need a coordinator.
 func mayWrite(call *Call) bool {
 	if len(call.Queue) == 0 {
 		return call.Cmd.Flags&command.ReadOnly == 0
@@ -84,13 +84,12 @@ func mayWrite(call *Call) bool {
 	return slices.ContainsFunc(call.Queue, func(q Queued) bool { return q.Cmd.Flags&command.ReadOnly == 0 })
 }
 
-// Hurries tells whether the call's program stops before it keeps an event loop for long.
+// LoopSafe reports whether the call's program escalates before it would block an event loop for long.
 func (e *Env) LoopSafe(call *Call) bool {
 	return !e.IsDynamic(call) || e.commands[call.Cmd.ID].LoopSafe
 }
 
-// Computes tells whether the call's program may take long, or use keys that are not known before
-// it runs.
+// IsDynamic reports whether the call's program may take long or use keys that are not known before it runs.
 func (e *Env) IsDynamic(call *Call) bool {
 	return e.isDynamic(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.isDynamic(q.Cmd, q.Args) })
 }
@@ -100,8 +99,8 @@ func (r *registry) isDynamic(cmd *command.Info, args [][]byte) bool {
 	return c.Dynamic && (c.DeclaresKeys == nil || !c.DeclaresKeys(args))
 }
 
-// run runs the program. It undoes it, and returns false, if the call must go by messages after
-// all. It also undoes it if it panics.
+// run runs the program. If the call turns out to need a coordinator or exceeds the reply limit, run rolls it back and
+// returns false. It also rolls back if the program panics.
 func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.exec = r.env, r
@@ -119,7 +118,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		r.locked.each(func(i int) {
 			e := r.env.Shards[i].Engine
 			e.KS.Rollback(&r.journals[i])
-			r.recording.events = e.DrainEvents(r.recording.events[:0]) // of nothing that has happened
+			r.recording.events = e.DrainEvents(r.recording.events[:0]) // Discard the events of the rolled-back changes.
 		})
 		switch p := recover(); p.(type) {
 		case nil, escalate:
@@ -138,7 +137,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		r.locked.each(func(i int) { r.env.Shards[i].Engine.KS.Commit(&r.journals[i]) })
 	}
 	r.record(call.Out)
-	if len(call.Queue) > 0 { // who waits for several keys is served from the one that was ready first
+	if len(call.Queue) > 0 { // A client that waits for several keys is served from the one that became ready first.
 		for i := range r.keys {
 			r.env.Shards[r.keys[i].shard].Engine.ServeReadyAfterTxn(r.env.Liveness.Wall)
 		}
@@ -150,9 +149,9 @@ func (r *Runner) run(call *Call) (ok bool) {
 	return true
 }
 
-// acquireTries is how often a call tries to own its shards before it goes by messages.
-// It lets other goroutines run in between. Messages cost twenty times what the call
-// does, and keep the shards busy for others, who then go by messages too.
+// lockAttempts is how many times a call tries to lock its shards' mailboxes before it falls back to a coordinator. It
+// yields the processor between attempts. Retrying pays off because a coordinated call costs twenty times as much and
+// keeps the shards busy, which makes other calls fall back too.
 const lockAttempts = 16
 
 func (r *Runner) lockShardsWithRetry() bool {
@@ -165,7 +164,7 @@ func (r *Runner) lockShardsWithRetry() bool {
 	return false
 }
 
-// acquire makes this goroutine the owner of all needed shards, in their order, or of none.
+// tryLockShards locks the mailboxes of all needed shards in index order, or of none.
 func (r *Runner) tryLockShards() bool {
 	clear(r.locked)
 	for w, set := range r.need {
@@ -183,7 +182,7 @@ func (r *Runner) tryLockShards() bool {
 
 func (r *Runner) unlockShards() {
 	c := &r.recording
-	r.locked.each(func(i int) { // all of them before another goroutine owns one
+	r.locked.each(func(i int) { // Flush all shards before another goroutine can lock any of them.
 		e := r.env.Shards[i].Engine
 		c.invalidations = e.DrainInvalidations(c.invalidations)
 		e.Flush()
@@ -201,7 +200,7 @@ func (r *Runner) unlockShards() {
 	clear(r.locked)
 }
 
-// remote tells whether another node has one of the shards.
+// needsRemoteShard reports whether any needed shard is on another node.
 func (r *Runner) needsRemoteShard() bool {
 	for w, set := range r.need {
 		for ; set != 0; set &= set - 1 {
@@ -213,8 +212,8 @@ func (r *Runner) needsRemoteShard() bool {
 	return false
 }
 
-// unready tells whether a saga has locked a key that the call needs, or a shard has just moved
-// to another node.
+// mustWait reports whether a saga has locked a key that the call needs, or one of its shards has just moved to another
+// node.
 func (r *Runner) mustWait(now int64) bool {
 	wait := false
 	r.locked.each(func(i int) { wait = wait || r.env.Shards[i].Engine.Closed() })
@@ -247,7 +246,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		r.recording.afterStep(r.step(t, s, w), w)
 		s.to = len(w.Buf)
 		if w.Exceeded() && t.copiesData(steps, w) {
-			panic(escalate{}) // the coordinator exempts such a round from the limit
+			panic(escalate{}) // The coordinator exempts such a round from the limit.
 		}
 		checkLimit(w)
 	}
@@ -256,7 +255,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 	}
 }
 
-// prefetch prefetches for the lookups of the next steps, as far as this goroutine owns their shards.
+// prefetch warms the CPU cache for the lookups of the next steps, on the shards that this goroutine has locked.
 func (r *Runner) prefetch(t *Tx, steps []Step) {
 	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
 		s := &steps[i]
@@ -304,7 +303,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
 	return e
 }
 
-// stepEach runs a step on many keys.
+// stepEach runs a step on each of several keys.
 func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
 	if e.MustWaitForAny(t.DB, s.Each, t.Now) {
 		panic(escalate{})
@@ -313,8 +312,8 @@ func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
 	e.StepEach(&r.request, s.Each, nil)
 }
 
-// engine returns the engine of a shard that this goroutine owns. A computed key can lead
-// to a shard that it does not own yet: it acquires that if nobody else owns it.
+// engine returns the engine of a shard. A computed key can lead to a shard that this goroutine has not locked yet. It
+// then locks the shard if that is free, and escalates otherwise.
 func (r *Runner) engine(at int) *engine.Engine {
 	if !r.locked.has(at) {
 		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryLockSpin() {
@@ -327,7 +326,7 @@ func (r *Runner) engine(at int) *engine.Engine {
 	return r.env.Shards[at].Engine
 }
 
-// held implements executor.
+// lockedShards implements executor.
 func (r *Runner) lockedShards(t *Tx) []*shard.Handle {
 	r.dependOnWholeLog()
 	r.heldShards = r.heldShards[:0]
@@ -343,14 +342,14 @@ func (r *Runner) lockedShards(t *Tx) []*shard.Handle {
 	return r.heldShards
 }
 
-// local implements executor.
+// runLocal implements executor.
 func (r *Runner) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
-	if t.Call.Local == nil { // the connection is another node's
+	if t.Call.Local == nil { // The client is connected to another node.
 		panic(escalate{})
 	}
 	checkLimit(t.Out)
 	t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 }
 
-// hurried implements executor.
+// mustNotBlock implements executor.
 func (r *Runner) mustNotBlock() bool { return true }

@@ -8,21 +8,21 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Calls whose programs need more than one round, such as SINTER or COPY, form groups too. Their programs run abreast:
-// what all of them want next is one round. So the calls of a group must not get into each other's way. Either all of
-// them only read, or none uses a key that another one writes.
+// Calls whose programs need several rounds, such as SINTER or COPY, can be batched too. Their programs are interleaved:
+// the next steps of all of them form one round. The calls of such a batch must therefore not conflict. Either all of
+// them are read-only, or none uses a key that another one writes.
 
-// abreast is one call of such a group.
+// interleavedCall is one call of an interleaved batch.
 type interleavedCall struct {
 	run         *run
-	duplicateOf int  // index of an earlier call with the same words, whose reply this one gets too; -1: there is none
-	done        bool // its program has ended
+	duplicateOf int  // the index of an identical earlier call whose reply this one shares, or -1
+	done        bool // Its program has finished.
 }
 
-// mostAlike is how many earlier calls are compared with the next one, to find one with the same words.
+// maxDuplicateSearch is how many earlier calls are searched for one with identical arguments.
 const maxDuplicateSearch = 4
 
-// Abreast tells whether the call may be in a group of programs, and whether it only reads.
+// CanInterleave reports whether the call can join an interleaved batch, and whether it is read-only.
 func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 	c := &r.commands[call.Cmd.ID]
 	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil || r.isDynamic(call.Cmd, call.Args) ||
@@ -32,7 +32,7 @@ func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 	return true, c.SharesLocks != nil && c.SharesLocks(call.Args)
 }
 
-// runAbreast carries out a group of programs.
+// runInterleaved is the program of an interleaved batch.
 func runInterleaved(t *Tx) {
 	g := t.Call.Batch
 	outer := t.exec.(*run)
@@ -67,11 +67,11 @@ func runInterleaved(t *Tx) {
 	}
 }
 
-// Apart stands in Group.Ends for a call that has done nothing, as it takes so long that others must not wait for it. It
-// is to run by itself.
+// RunSeparately marks a call in Batch.Ends that was stopped without effect because it would have kept the others
+// waiting. The caller must run it by itself.
 const RunSeparately = -1
 
-// startAbreast starts the programs of all calls, with the memory of earlier ones.
+// startInterleaved starts the programs of all calls, reusing the memory of earlier runs.
 func (g *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	g.interleaved = slices.Grow(g.interleaved[:0], len(g.Calls))[:len(g.Calls)]
 	for i := range g.Calls {
@@ -90,7 +90,7 @@ func (g *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	}
 }
 
-// alike returns the index of a call that only reads and has the same words, -1 if none is found.
+// findDuplicate returns the index of a read-only call that is identical to call, or -1 if it finds none.
 func findDuplicate(calls []Call, call *Call) int {
 	if call.Cmd.Flags&command.ReadOnly == 0 {
 		return -1
@@ -103,7 +103,8 @@ func findDuplicate(calls []Call, call *Call) int {
 	return -1
 }
 
-// advanceAbreast lets each program go on that has what it wanted. It is false if all have ended.
+// advanceInterleaved resumes each program whose steps have been answered. It returns false once all programs have
+// finished.
 func advanceInterleaved(list []interleavedCall) (more bool) {
 	for i := range list {
 		p := &list[i]
@@ -115,12 +116,12 @@ func advanceInterleaved(list []interleavedCall) (more bool) {
 	return more
 }
 
-// roundAbreast runs what the programs want. All replies of a round are in one version of the protocol, so those who want
-// another one wait for the next round.
+// runInterleavedRound runs the pending steps of the programs as one round. All replies of a round use the same RESP
+// version, so programs that need the other version wait for the next round.
 func runInterleavedRound(t *Tx, list []interleavedCall) {
 	g := t.Call.Batch
 	g.steps = g.steps[:0]
-	w := reply.Writer{Buf: g.heads.Buf} // which keeps what earlier rounds have brought
+	w := reply.Writer{Buf: g.heads.Buf} // Append, because the replies of earlier rounds are still in use.
 	for i := range list {
 		if p := &list[i]; !p.done && (w.Proto == 0 || w.Proto == p.run.dest.Proto) {
 			w.Proto = p.run.dest.Proto

@@ -9,12 +9,12 @@ import (
 )
 
 // The reply of a saga is limited as a whole, and so are the replies of each round of steps and of each redis.call. A
-// saga that exceeds a limit is undone, so a write whose reply is too large neither loses data nor is misreported.
+// saga that exceeds a limit is rolled back, so a write whose reply is too large neither loses data nor is misreported.
 
-// tooLarge unwinds a program that has exceeded the reply limit.
+// tooLarge is the panic value that unwinds a program that has exceeded the reply limit.
 type tooLarge struct{}
 
-// ReplyLimit returns how many bytes the reply of the running program may have, or 0 if there is no limit.
+// ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Allowance) }
 
 // Require aborts the saga with reply.ErrTooLarge if n bytes exceed the reply limit. Programs call it before they
@@ -57,7 +57,7 @@ func (c *Coordinator) mayExceedLimit() bool {
 	return c.run.plan == nil && c.dest != nil && c.run.tx.copiesData(c.steps, c.dest)
 }
 
-// allowance returns the allowance for the current round. Rounds are examined for an exemption only after one has
+// allowance returns the limit class for the current round. Rounds are examined for an exemption only after one has
 // exceeded the limit, because that is rare and the examination allocates.
 func (c *Coordinator) allowance() engine.LimitClass {
 	if c.largeInput && c.mayExceedLimit() {
@@ -66,10 +66,10 @@ func (c *Coordinator) allowance() engine.LimitClass {
 	return c.call.Allowance
 }
 
-// exceeded aborts an attempt whose round was too large for a participant.
+// onRoundTooLarge aborts an attempt whose round exceeded the reply limit at a participant.
 func (c *Coordinator) onRoundTooLarge() {
 	switch {
-	case c.mustAbort: // another participant has already ended this attempt
+	case c.mustAbort: // Another participant has already ended this attempt.
 	case !c.largeInput && c.mayExceedLimit():
 		c.largeInput, c.mustAbort = true, true
 	default:
@@ -81,7 +81,7 @@ func (c *Coordinator) onRoundTooLarge() {
 func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
 
 // noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,
-// because those steps may have caused the failure. The calls of a group keep the mark when they run separately.
+// because those steps may have caused the failure. The calls of a batch stay on probation when they run separately.
 func (c *Coordinator) noteFailedParticipants() {
 	if len(c.links) == 0 {
 		return

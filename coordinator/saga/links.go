@@ -7,31 +7,32 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// link is what a coordinator knows of a participant.
+// link is a coordinator's state for one participant.
 type link struct {
-	to             topology.MemberNumber
-	incarnation    topology.IncarnationID
-	heldFor        topology.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
+	to          topology.MemberNumber
+	incarnation topology.IncarnationID
+	// The incarnation that must still acknowledge retaining the outcome, or 0; see participant.Eras.Hold.
+	heldFor        topology.IncarnationID
 	round          uint32
-	kind           engine.RequestKind // of the last order
-	mayHaveArrived bool               // one may have arrived
-	prepareSent    bool               // it was asked to prepare
-	waiting        bool               // it is not answered yet
-	idleSinceTick  bool               // since the last tick nothing was sent
-	waitsForLocks  bool               // it waits for locks
+	kind           engine.RequestKind // of the latest request
+	mayHaveArrived bool               // A request may have reached the participant.
+	prepareSent    bool
+	waiting        bool // The latest request is unanswered.
+	idleSinceTick  bool // Nothing has been sent since the last tick.
+	waitsForLocks  bool
 	wrote          bool
-	stepsSent      bool // steps were sent to it, rather than refused by this node
-	lost           bool // it became unreachable before the attempt was decided
+	stepsSent      bool // Steps were actually sent, and not rejected by this node.
+	lost           bool // It became unreachable before the attempt was decided.
 
-	// What the last round has answered.
+	// The replies of the latest round.
 	out  []byte
 	ends []int // where each reply ends in out
 }
 
-// links are the participants of an attempt, in the order in which they were met.
+// links holds the participants of an attempt, in order of first use.
 type links []link
 
-// at returns the index of the participant at a member, -1 if there is none.
+// indexOfMember returns the index of the participant on a member, or -1 if there is none.
 func (list links) indexOfMember(n topology.MemberNumber) int {
 	for i := range list {
 		if list[i].to == n {
@@ -41,7 +42,8 @@ func (list links) indexOfMember(n topology.MemberNumber) int {
 	return -1
 }
 
-// from returns the index of the participant for which a process answers, -1 if there is none.
+// indexOfIncarnation returns the index of the participant on whose behalf incarnation p responds, or -1 if there is
+// none.
 func (list links) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
 		return i
@@ -53,7 +55,7 @@ func (list links) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
 	})
 }
 
-// promised reports whether a participant on another node may have voted to commit, and may still act on that. This
+// mayHaveVoted reports whether a participant on another node may have voted to commit and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
 func (list links) mayHaveVoted(d *topology.Topology) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
@@ -62,17 +64,18 @@ func (list links) mayHaveVoted(d *topology.Topology) bool {
 	})
 }
 
-// remote tells whether a participant is at another member than self.
+// anyRemote reports whether any participant is on a member other than self.
 func (list links) anyRemote(self topology.MemberNumber) bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
 }
 
-// awaits tells whether a participant has not answered that can be reached.
+// awaitsReachable reports whether a reachable participant has yet to respond.
 func (list links) awaitsReachable() bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.waiting && l.heldFor == 0 })
 }
 
-// pay notes that the participant need not be told any more to keep the outcome of a saga of this era.
+// releaseEraHold records that the participant no longer has to be told to retain the outcome of a saga from the given
+// era.
 func (l *link) releaseEraHold(e *Env, era uint32) {
 	if l.heldFor != 0 {
 		e.Eras.Release(l.heldFor, era)
@@ -80,29 +83,30 @@ func (l *link) releaseEraHold(e *Env, era uint32) {
 	}
 }
 
-// memory is used again by the coordinator's next call.
+// coordinatorBuffers holds the memory that a coordinator reuses for its next call.
 type coordinatorBuffers struct {
 	planRun run
 	request engine.SagaRequest
-	work    []int32 // by shard: its place in the order's Work, from 1 on
-	starts  []int32 // by that place: how many replies come before
-	replies []byte  // of this round
-	ends    []int   // of them
+	work    []int32 // by shard, its 1-based index in the request's Work
+	starts  []int32 // by index in Work, the number of preceding replies
+	replies []byte  // the replies of the current round
+	ends    []int   // their end offsets
 }
 
-// Memory returns about how many bytes of replies there is room for.
+// Memory returns the approximate capacity of the reply buffers in bytes.
 func (m *coordinatorBuffers) Memory() int {
 	return cap(m.replies) + cap(m.planRun.out.Buf) + cap(m.planRun.tx.scratch.Buf)
 }
 
-// keep returns an answer's replies for as long as they are needed.
+// saveReplies copies the replies out of a response. The copies stay valid until the next round.
 func (m *coordinatorBuffers) saveReplies(a *engine.SagaResponse) (out []byte, ends []int) {
 	n, k := len(m.replies), len(m.ends)
 	m.replies, m.ends = append(m.replies, a.Out...), append(m.ends, a.Ends...)
 	return m.replies[n:len(m.replies):len(m.replies)], m.ends[k:len(m.ends):len(m.ends)]
 }
 
-// unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
+// indexToAbort returns the index of the participant on a member if a request may have reached it and it has not been
+// told to abort. Otherwise it returns -1.
 func (list links) indexToAbort(to topology.MemberNumber) int {
 	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
 		return i

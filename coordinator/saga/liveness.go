@@ -6,32 +6,33 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// A saga is atomic only if it had all its locks at one moment. Locks can be lost without a
-// message to the coordinator: when the process of a participant ends, and when other nodes end
-// the saga as they take the coordinator's node for down. Both take some time. So a coordinator
-// asks its participants before it concludes only if it was slow, or its node had no lease.
+// A saga is atomic only if it held all of its locks at one point in time. Locks can be lost without the coordinator
+// being notified: when a participant's process exits, and when other nodes end the saga because they consider the
+// coordinator's node down. Both take time. A coordinator therefore asks its participants to confirm their locks only if
+// it was slow or its node recently had no lease.
 const (
-	// confirmAfter is after how many milliseconds a coordinator counts as slow. It takes longer to
-	// replace a process that has ended, or to call a node down.
+	// confirmAfter is the number of milliseconds after which a coordinator counts as slow. Replacing a process that has
+	// exited, or declaring a node down, takes longer than that.
 	confirmAfter = catalog.MinRestartTime
-	// shakenFor is for how many milliseconds after a time without a lease a node's coordinators
-	// always ask: other nodes may learn late that it was down, and later still that it is up.
+	// confirmAfterLapse is how many milliseconds a node's coordinators always confirm their locks after the node
+	// regains its lease. Other nodes may learn late that it was down, and later still that it is up again.
 	confirmAfterLapse = 30_000
 )
 
-// Pulse tells a node's coordinators whether locks may have been lost.
+// Liveness tells a node's coordinators whether their locks may have been lost.
 type Liveness struct {
-	// Clock is a monotonic time in milliseconds; nil: coordinators never ask.
+	// Clock returns a monotonic time in milliseconds. If it is nil, coordinators never confirm their locks.
 	Clock func() int64
-	// Wall is the time of day in Unix milliseconds; nil: no time passes during a call.
+	// Wall returns the wall-clock time in Unix milliseconds. If it is nil, no time passes during a call.
 	Wall func() int64
-	// Fenced tells that the node has no lease, so that its shards may be another node's by now; nil: it always has one.
+	// Fenced reports whether the node has no lease, in which case its shards may have been failed over. If it is nil,
+	// the node is never fenced.
 	Fenced func() bool
-	// steady is the end of shakenFor, by Clock.
+	// confirmUntil is when confirmAfterLapse ends, according to Clock.
 	confirmUntil atomic.Int64
 }
 
-// Lapsed is to be called when the node has a lease again after one had run out.
+// LeaseRegained must be called when the node gets a lease after its previous one expired.
 func (p *Liveness) LeaseRegained() {
 	if p.Clock != nil {
 		p.confirmUntil.Store(p.Clock() + confirmAfterLapse)
@@ -47,7 +48,7 @@ func (p *Liveness) now() int64 {
 
 func (p *Liveness) fenced() bool { return p.Fenced != nil && p.Fenced() }
 
-// doubtful tells whether a lock may have been lost since a time.
+// mayHaveLostLocks reports whether a lock may have been lost since the given time.
 func (p *Liveness) mayHaveLostLocks(since int64) bool {
 	if p.Clock == nil {
 		return false

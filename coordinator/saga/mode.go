@@ -1,48 +1,52 @@
 package saga
 
-// Slices bound for how long a command on large values keeps others waiting. It leaves the event loop and goes by
-// messages, with locks on its own keys only, and each of its steps is short: a step reads, looks up or stores a slice.
+// SliceLimits bounds how long a command on large values keeps other clients waiting. Such a command leaves the event
+// loop, runs in coordinated mode with locks on its own keys only, and splits its work into short steps. Each step
+// reads, looks up or stores one slice of the elements.
 type SliceLimits struct {
-	// Most is how many elements a program may handle on an event loop, or while it owns its shards. That takes some
-	// milliseconds.
+	// MaxInline is the most elements that a program may handle on an event loop or while it holds mailbox locks. That
+	// takes a few milliseconds.
 	MaxInline int
-	// Slice is how many elements a step handles if there are more. That takes about a millisecond.
+	// PerStep is how many elements each step handles when there are more than MaxInline. That takes about a
+	// millisecond.
 	PerStep int
 }
 
-// UsualSlices is what nodes have. Tests have less, so that small values are handled in slices, too.
+// DefaultSliceLimits holds the production limits. Tests lower them so that small values are sliced too.
 var DefaultSliceLimits = SliceLimits{MaxInline: 1 << 14, PerStep: 1 << 12}
 
-// Way tells a program how it is being run. The result of a program is the same either way, but the best choice of steps is not.
+// Mode tells a program how it is being run. The result is the same in every mode, but the best choice of steps is not.
 type Mode struct{ t *Tx }
 
-// Way returns how the program is being run.
+// Mode returns how the program is being run.
 func (t *Tx) Mode() Mode { return Mode{t} }
 
-// ByMessages tells whether the saga runs by messages, not inline.
+// Coordinated reports whether the saga runs under a coordinator instead of inline.
 func (w Mode) Coordinated() bool {
 	_, ok := w.t.exec.(*run)
 	return ok
 }
 
-// Scripted tells whether a script has called the command.
+// Scripted reports whether the command was called by a script.
 func (w Mode) Scripted() bool { return w.t.scripted }
 
-// LeaveLoop returns only if no event loop waits for the program. Otherwise the program is undone, and runs again as an actor.
+// LeaveLoop returns only if the program is not running on an event loop. Otherwise the program is rolled back and runs
+// again as an actor.
 func (w Mode) LeaveLoop() {
 	if w.t.exec.mustNotBlock() {
 		panic(escalate{})
 	}
 }
 
-// LeaveGroup returns only if the program is in no group. Otherwise it is stopped, and runs again by itself.
+// LeaveBatch returns only if the program is not part of a batch. Otherwise it is stopped and runs again by itself.
 func (w Mode) LeaveBatch() {
 	if r, ok := w.t.exec.(*run); ok && r.interleaved {
 		panic(escalate{})
 	}
 }
 
-// Long tells whether the program is to handle n elements in slices. With so many it leaves its event loop and its group first.
+// NeedsSlicing reports whether the program should handle n elements in slices. If n exceeds MaxInline, it first leaves
+// the event loop and the batch.
 func (w Mode) NeedsSlicing(n int) bool {
 	if n <= w.t.env.Slices.MaxInline {
 		return false

@@ -5,55 +5,58 @@ import (
 	"slices"
 )
 
-// phase is what the participants' next answers are for. Before committing, the program can still be stopped.
+// phase is the state of a coordinator. The program can be aborted in any phase before committing.
 type phase uint8
 
 const (
 	idle             phase = iota
-	running                // the program goes on with them
-	concluding             // it has ended: are all participants ready to commit?
-	committing             // they were, and are being told
-	aborting               // they are being told, and the call is to run again or has failed
-	awaitingTopology       // until there is a newer directory
+	running                // The program is running.
+	concluding             // The program has finished, and the participants are preparing.
+	committing             // All participants prepared and are being told to commit.
+	aborting               // The participants are being told to abort, before a retry or a failure.
+	awaitingTopology       // The retry waits for a newer topology.
 	ended
 )
 
-// transitions are all ways from one phase to another, each with its reason. Only Abandon takes another: from anywhere to ended.
+// transitions lists the legal phase changes and their causes. The only exception is Abandon, which goes from any phase
+// to ended.
 var transitions = [ended + 1][]phase{
 	idle: {
 		running, // Start
 	},
 	running: {
-		concluding, // the program has ended
-		aborting,   // it is wounded and waits, a shard has moved, a participant has failed, or the program is to run another way
-		committing, // the participants have committed by themselves, as they did not hear from this node
+		concluding, // The program has finished.
+		// The saga is wounded while waiting, a shard has moved, a participant has failed, or the program must run in
+		// another mode.
+		aborting,
+		committing, // The participants lost contact with this node and committed on their own.
 	},
 	concluding: {
-		committing, // all are prepared, or have committed by themselves
-		ended,      // nothing was written, so there is nothing to decide
-		aborting,   // as from running
+		committing, // All participants have prepared, or have committed on their own.
+		ended,      // Nothing was written, so there is nothing to decide.
+		aborting,   // For the same reasons as from running.
 	},
 	committing: {
-		ended, // all know of it
+		ended, // All participants know the outcome.
 	},
 	aborting: {
-		running,          // all have undone it: the next attempt
-		awaitingTopology, // the same, but the directory that has misled this attempt is still the newest
-		ended,            // the call has failed, or goes on elsewhere
-		committing,       // too late: the participants have committed by themselves
-		aborting,         // the coordinator has panicked, and tells all again
+		running,          // All participants have rolled back, and the next attempt starts.
+		awaitingTopology, // Likewise, but the topology that misrouted this attempt is still the latest.
+		ended,            // The call has failed or continues elsewhere.
+		committing,       // The participants had already committed on their own.
+		aborting,         // The coordinator panicked and resends the abort.
 	},
 	awaitingTopology: {
-		running,    // a tick
-		ended,      // the node has lost its lease
-		committing, // a late answer: as from aborting
+		running,    // A tick starts the next attempt.
+		ended,      // The node has lost its lease.
+		committing, // A late response shows that the participants committed on their own.
 	},
 }
 
-// to goes on to the next phase. It panics if there is no such transition, which is a defect.
+// to moves to the next phase. It panics on an illegal transition, which indicates a bug.
 func (p *phase) to(next phase) {
 	if !slices.Contains(transitions[*p], next) {
-		panic(fmt.Sprintf("saga: no transition from phase %d to %d", *p, next))
+		panic(fmt.Sprintf("saga: illegal transition from phase %d to %d", *p, next))
 	}
 	*p = next
 }

@@ -4,23 +4,22 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Plan is a program whose steps are known before it runs. None depends on another's reply, so all
-// run at once, and the client's reply is made of theirs. Its sagas need no coroutine, and one round
-// of steps.
+// Plan is a program whose steps are known before it runs. No step depends on the reply of another, so all of them run
+// in one round and no coroutine is needed. The client's reply is built from their replies.
 type Plan struct {
-	// Fits tells whether the plan can carry out the call; nil: always.
+	// Fits reports whether the plan can execute the call. If it is nil, the plan fits every call.
 	Fits func(*Call) bool
-	// Steps returns the steps; nil: it has replied already.
+	// Steps returns the steps, or nil if it has already written the reply.
 	Steps func(*Tx) []Step
-	// Into appends the steps' replies to the client's, after what Steps has written.
+	// AppendReplies appends the steps' replies to the client's reply, after whatever Steps has written.
 	AppendReplies bool
-	// One names the engine command that does the same as a call on one key; "": there is none.
+	// SingleKey names the engine command that is equivalent to a call with one key. It may be empty.
 	SingleKey string
-	// Reply writes the rest of the client's reply; nil: there is none.
+	// Reply, if not nil, writes the rest of the client's reply.
 	Reply func(*Tx, []Step)
 }
 
-// run is the plan as a program.
+// run executes the plan as a Program.
 func (p *Plan) run(t *Tx) {
 	steps := p.Steps(t)
 	switch {
@@ -36,8 +35,8 @@ func (p *Plan) run(t *Tx) {
 	}
 }
 
-// OnOneKey returns the command as which a call of so many words is to run: an engine command if it
-// is on one key and does no more than that, else cmd itself.
+// SingleKeyCommand returns the command to execute for a call of cmd with argc arguments. That is the equivalent engine
+// command if the call has a single key and there is one, and cmd otherwise.
 func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
 	if one := r.singleKey[cmd.ID]; one != nil && argc == 2 {
 		return one
@@ -45,7 +44,7 @@ func (r *registry) SingleKeyCommand(cmd *command.Info, argc int) *command.Info {
 	return cmd
 }
 
-// plan returns the plan of a call, nil if there is none.
+// plan returns the plan that fits the call, or nil if there is none.
 func (e *Env) plan(call *Call) *Plan {
 	p := e.plans[call.Cmd.ID]
 	if p != nil && (p.Fits == nil || p.Fits(call)) {
@@ -54,5 +53,5 @@ func (e *Env) plan(call *Call) *Plan {
 	return nil
 }
 
-// HasPlan tells whether calls of a command may be carried out by a plan.
+// HasPlan reports whether a plan may execute calls of cmd.
 func (r *registry) HasPlan(cmd *command.Info) bool { return r.plans[cmd.ID] != nil }

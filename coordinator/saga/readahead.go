@@ -8,32 +8,32 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Scripts often look up names, with SCAN or SMEMBERS, and then use one key after the other. Such keys are not declared,
-// so each command would take a round of messages. When a script uses a key whose name was in a reply that it has had,
-// the keys whose names follow are probably next. So they are fetched together into a workspace.
+// Scripts often fetch key names with SCAN or SMEMBERS and then access those keys one by one. Such keys are undeclared,
+// so each access would take a round trip. When a script accesses a key whose name appeared in an earlier reply, it will
+// probably access the following names next, so those keys are read ahead into the workspace.
 
 const (
-	// firstAhead is how many keys are fetched together at first, and mostAhead later, if the script uses them.
+	// minReadahead is the initial number of keys to read ahead. It grows up to maxReadahead as the script uses them.
 	minReadahead, maxReadahead = 8, 512
-	// leastHeard and mostHeard are the sizes of replies that may name keys, in bytes.
+	// minHintBytes and maxHintBytes bound the size of the replies that are searched for key names.
 	minHintBytes, maxHintBytes = 64, 1 << 20
 )
 
-// heard is the last reply that a script has had which may name keys.
+// readahead holds the script's latest reply that may contain key names.
 type readahead struct {
 	reply  []byte
-	offset int // where the names are that have not been fetched yet
-	window int // how many are to be fetched next time, 0: it did not help
+	offset int // where the names that have not been fetched yet begin
+	window int // how many keys to fetch next time; 0 disables readahead
 }
 
-// hear remembers a reply to a command of a script.
+// noteReply remembers the reply to a script's command if it may contain key names.
 func (r *run) noteReply(cmd *command.Info, reply []byte) {
 	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes && reply[0] == '*' {
 		r.readahead = readahead{reply: slices.Clone(reply), window: minReadahead}
 	}
 }
 
-// next returns the next name, nil: there is none.
+// next returns the next name in the reply, or nil if there is none.
 func (h *readahead) next() []byte {
 	for h.offset < len(h.reply) {
 		line := h.reply[h.offset:]
@@ -49,8 +49,7 @@ func (h *readahead) next() []byte {
 	return nil
 }
 
-// ahead returns the keys that a script probably uses next, now that it uses this one: those that
-// the workspace does not have.
+// predict returns the keys that the script will probably access after key and that are not in the workspace yet.
 func (h *readahead) predict(key []byte, d *workspace) (names [][]byte) {
 	if h.window == 0 {
 		return nil
@@ -61,7 +60,7 @@ func (h *readahead) predict(key []byte, d *workspace) (names [][]byte) {
 		name = h.next()
 	}
 	if name == nil {
-		h.offset = from // it is another key
+		h.offset = from // The key is not named in the reply.
 		return nil
 	}
 	for len(names) < h.window-1 {

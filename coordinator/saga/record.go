@@ -7,19 +7,19 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// recording collects what an inline call does for the node's log. Its changes on all of its shards
-// are one record.
+// recording collects the effects of an inline call for the node's log. The call's changes on all shards form one
+// record.
 type recording struct {
-	after         uint64                // the position that its reply depends on, see reply.Writer.After
-	events        engine.Events         // in their order, to be sent once the record is in the log
-	invalidations []engine.Invalidation // of which clients have copies
+	after         uint64                // the log position that the reply depends on; see reply.Writer.After
+	events        engine.Events         // in order, to be sent once the record is in the log
+	invalidations []engine.Invalidation // for client-side caching
 	shards        []*changelog.Shard    // scratch
 	feeds         []*feed.Shard         // scratch
 }
 
 func (c *recording) begin() { c.after, c.events = 0, c.events[:0] }
 
-// did is called after a step, which has replied to w.
+// afterStep collects the effects of a step that has replied to w.
 func (c *recording) afterStep(e *engine.Engine, w *reply.Writer) {
 	if e.Changelog() != nil {
 		c.after = max(c.after, w.After)
@@ -29,7 +29,7 @@ func (c *recording) afterStep(e *engine.Engine, w *reply.Writer) {
 
 func (c *recording) applyTo(out *reply.Writer) { out.After = max(out.After, c.after) }
 
-// record appends the record, at the end of the call.
+// record appends the call's log record and publishes its events. It is called when the call has finished.
 func (r *Runner) record(out *reply.Writer) {
 	c := &r.recording
 	c.shards, c.feeds = c.shards[:0], c.feeds[:0]
@@ -54,8 +54,8 @@ func (r *Runner) record(out *reply.Writer) {
 	}
 }
 
-// sawAll makes the reply depend on all changes of the node so far. It is for calls that have read
-// engines directly.
+// dependOnWholeLog makes the reply depend on all of the node's changes so far. It is for calls that have read engines
+// directly.
 func (r *Runner) dependOnWholeLog() {
 	if log := r.env.Log; log != nil {
 		r.recording.after = log.Last()

@@ -10,9 +10,9 @@ import (
 
 var makers = shard.Makers()
 
-// ReadCopy runs a command that reads one key on a copy of its shard, and tells whether it could. Only its log may change a copy,
-// so the command runs in a workspace with the key's value. Large values are left to the owner, and so are keys that soon expire, as
-// the owner's clock decides that.
+// ReadFromReplica runs a single-key read on a replica of its shard, and reports whether it could. Only the log may
+// modify a replica, so the command runs in a workspace that holds the key's value. Large values are left to the
+// primary. So are keys that expire soon, because the primary's clock decides when they do.
 func (e *Env) ReadFromReplica(from *keyspace.Keyspace, r *engine.Request) bool {
 	if r.Cmd.Flags&command.ReadOnly == 0 || !e.workspaceSafe[r.Cmd.ID] {
 		return false

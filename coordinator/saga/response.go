@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Answer takes an answer of a participant.
+// HandleResponse processes a participant's response.
 func (c *Coordinator) HandleResponse(a *engine.SagaResponse) {
 	if a.Attempt != c.attempt && a.Attempt != 0 || c.phase == ended {
 		return
@@ -22,15 +22,15 @@ func (c *Coordinator) HandleResponse(a *engine.SagaResponse) {
 	c.proceed()
 }
 
-// yield ends the attempt if it may be part of a circle.
+// abortIfWounded marks the attempt for abort if it may be part of a deadlock.
 func (c *Coordinator) abortIfWounded() {
 	if c.wounded && c.WaitsForLocks() {
 		c.mustAbort = true
 	}
 }
 
-// take notes what a participant has answered, or why it will not. What follows from that is
-// for proceed.
+// recordResponse records a participant's response, or the reason why there will be none. It leaves the consequences to
+// proceed.
 func (c *Coordinator) recordResponse(i int, a *engine.SagaResponse) {
 	l := &c.links[i]
 	switch a.Kind {
@@ -66,8 +66,8 @@ func (c *Coordinator) recordResponse(i int, a *engine.SagaResponse) {
 	}
 }
 
-// stepFailed ends an attempt of which a step has failed. If the step was left for the end by a script with a workspace,
-// the script runs again without one, so that it sees the error at the command that causes it.
+// stepFailed aborts an attempt in which a step has failed. If a script with a workspace had deferred that step, the
+// script runs again without a workspace, so that it sees the error at the command that causes it.
 func (c *Coordinator) stepFailed() {
 	if c.phase == concluding && c.run.useWorkspace {
 		c.run.diverged = true
@@ -77,8 +77,8 @@ func (c *Coordinator) stepFailed() {
 	c.mustAbort = true
 }
 
-// settle ends the waiting for an answer to an order of this kind; false if
-// nobody waits for it.
+// markResponded ends the wait for the response to a request of the given kind. It returns false if no such response was
+// awaited.
 func (c *Coordinator) markResponded(l *link, kind engine.RequestKind) bool {
 	if !l.waiting || l.kind != kind {
 		return false
@@ -89,7 +89,7 @@ func (c *Coordinator) markResponded(l *link, kind engine.RequestKind) bool {
 	return true
 }
 
-// missed is where an order has not reached its participant.
+// onUndelivered handles a request that could not reach its participant.
 func (c *Coordinator) onUndelivered(l *link, reason engine.ResponseKind) {
 	switch {
 	case c.phase < committing:
@@ -101,15 +101,15 @@ func (c *Coordinator) onUndelivered(l *link, reason engine.ResponseKind) {
 		c.mustAbort = true
 	case reason != engine.ResponseLost && c.phase == committing:
 		c.retainOutcomeFor(l)
-	case reason == engine.ResponseUnreachable: // it will be reached, or be down or cut off
-	default: // it is gone, or asks this node when it is back, and is told to abort
+	case reason == engine.ResponseUnreachable: // It will eventually be reachable, down or partitioned.
+	default: // It is gone, or it will contact this node when it returns and be told to abort.
 		c.markResponded(l, l.kind)
 	}
 }
 
-// keepFor is where a participant cannot be reached that was to commit. It may ask the others how
-// the saga has ended long after they would have forgotten that, so they are told to remember;
-// then the saga need not hold up its era any more.
+// retainOutcomeFor handles a participant that cannot be told to commit. It may ask the other participants for the
+// outcome long after they would normally have forgotten it, so they are told to retain it. The saga then no longer has
+// to hold up its era.
 func (c *Coordinator) retainOutcomeFor(unreachable *link) {
 	if unreachable.heldFor == 0 && unreachable.waiting {
 		_, as := c.env.topology().Successor(unreachable.incarnation)
@@ -126,8 +126,9 @@ func (c *Coordinator) retainOutcomeFor(unreachable *link) {
 	}
 }
 
-// KeepOutcome tells the participants of a saga that is committed to keep that, as its coordinator is given up: one that it has not
-// told will ask the others. Each is tried once, whatever panics.
+// RetainOutcome tells the participants of a committed saga to retain the outcome. It is called before a coordinator is
+// abandoned, because a participant that missed the commit will ask the others. Each participant is tried once, even if
+// sending to another one panics.
 func (c *Coordinator) RetainOutcome() {
 	if c.phase != committing {
 		return
@@ -142,7 +143,7 @@ func (c *Coordinator) RetainOutcome() {
 	}
 }
 
-// abortedAt is where a participant will never prepare the attempt.
+// onAborted handles a participant that will never prepare the attempt.
 func (c *Coordinator) onAborted(l *link) {
 	c.refused = c.refused || l.to != c.topo.Self
 	if c.phase < committing {
@@ -166,12 +167,12 @@ func (c *Coordinator) onCommitted(l *link, retained bool) {
 		return
 	}
 	c.run.stop()
-	c.fail(ErrUnknown) // what it has answered is not known
+	c.fail(ErrUnknown) // The results of its steps are unknown.
 	c.phase.to(committing)
 	c.broadcastDecision(engine.RequestCommit)
 }
 
-// fail answers the client with an error.
+// fail replies to the client with an error, unless it already has a reply.
 func (c *Coordinator) fail(reason reply.Error) {
 	if c.replied {
 		return
@@ -183,9 +184,9 @@ func (c *Coordinator) fail(reason reply.Error) {
 	c.port.Reply(&out, nil)
 }
 
-// abort ends an attempt. Where others may be prepared, nothing is known to be undone before
-// one of them has said that it will never commit; and the participant on this node, which
-// counts as prepared if the node goes down, waits for that.
+// abort aborts the current attempt. If remote participants may be prepared, the abort is not certain until one of them
+// has confirmed that it will never commit. The local participant waits for that confirmation, because it counts as
+// prepared if this node goes down.
 func (c *Coordinator) abort() {
 	c.run.stop()
 	c.phase.to(aborting)
@@ -195,7 +196,8 @@ func (c *Coordinator) abort() {
 		c.fail(c.failure)
 	}
 	for i := range c.links {
-		if c.phase != aborting { // a participant that this node has taken over has answered at once that all have committed
+		// A participant adopted by this node has responded immediately that the saga committed.
+		if c.phase != aborting {
 			return
 		}
 		l := &c.links[i]
@@ -209,24 +211,26 @@ func (c *Coordinator) abort() {
 	}
 }
 
-// voting tells whether a participant on another node may be prepared.
+// mayBePreparedRemotely reports whether a participant on another node may be prepared while none has refused.
 func (c *Coordinator) mayBePreparedRemotely() bool {
 	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool { return l.prepareSent && l.mayHaveArrived && l.to != c.topo.Self })
 }
 
-// aborted is when all have answered who were told to abort.
+// finishAbort runs once every participant that was told to abort has responded. It fails, escalates or retries the
+// call.
 func (c *Coordinator) finishAbort() {
 	if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
 		if !c.mayBePreparedRemotely() || !c.links.mayHaveVoted(c.env.topology()) {
 			c.sendDecision(i, engine.RequestAbort)
 			return
 		}
-		// All others went down or are cut off that were asked to prepare, and some may be back with what they have promised. Until
-		// then the participant on this node keeps its keys.
+		// All remote participants that were asked to prepare are down or partitioned, and some may return with their
+		// votes. The local participant keeps its locks until then.
 		c.port.SendRequest(c.links[i].to, c.links[i].incarnation, c.newRequest(engine.RequestResolve))
 	}
 	switch {
-	case c.mayBePreparedRemotely(): // all that were asked have gone down or are cut off: they may have committed before
+	case c.mayBePreparedRemotely():
+		// All remote participants that were asked are down or partitioned, and may have committed.
 		c.inDoubt = true
 		c.fail(ErrUnknown)
 		c.phase.to(ended)
@@ -236,7 +240,7 @@ func (c *Coordinator) finishAbort() {
 	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
 		c.phase.to(ended)
 		c.escalator.Escalate()
-	case c.blockReported: // the client waits already, and perhaps not any more
+	case c.blockReported: // The client is already blocked, and may even have been unblocked since.
 		c.run.out = reply.Writer{Proto: c.run.out.Proto}
 		c.reply()
 		c.phase.to(ended)
@@ -249,8 +253,7 @@ func (c *Coordinator) finishAbort() {
 	}
 }
 
-// Fence ends what the client waits for, as the node may not serve any more: others
-// may never be heard of again.
+// Fence fails the call because the node may no longer serve and may never hear from the participants again.
 func (c *Coordinator) Fence() {
 	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
 		return
@@ -269,12 +272,11 @@ func (c *Coordinator) Fence() {
 	c.proceed()
 }
 
-// Fail ends a saga whose program, or whose coordinator, has panicked: it is aborted, unless it
-// was committed.
+// Fail handles a panic in the program or the coordinator. It aborts the saga unless that has already committed.
 func (c *Coordinator) Fail() {
 	c.posted = false
 	switch {
-	case c.phase == concluding && c.replied && !c.writes(): // some participants have been released
+	case c.phase == concluding && c.replied && !c.writes(): // Some participants have already been released.
 		c.release()
 	case c.phase < committing:
 		c.failure, c.mustAbort = ErrRolledBack, true

@@ -8,23 +8,23 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// round is the steps that participants have been asked to run, nil: only whether they are
-// still there.
+// round holds the steps that the participants have been asked to run. A round without steps only confirms their locks.
 type round struct {
 	steps  []Step
-	dest   *reply.Writer  // for their replies, nil: nobody wants them
-	places []stepLocation // of each step
-	errs   uint64         // error replies
+	dest   *reply.Writer  // receives the replies; nil discards them
+	places []stepLocation // one for each step
+	errs   uint64         // the number of error replies
 
-	// What is known before the program runs, and locked with the first round.
+	// The keys that are known before the program runs, which the first round locks.
 	known []keyRef
-	whole shardSet // shards of which every key is needed
+	whole shardSet // shards in which every key is needed
 }
 
-// stepPlace is where a step has gone, and which of its participant's replies is to it.
+// stepLocation identifies the participant and shard that a step was sent to, and the index of its reply in that
+// participant's response.
 type stepLocation struct{ link, shard, reply int32 }
 
-// link returns the index of the participant that has a shard, a new one if there is none.
+// linkFor returns the index of the participant on a shard's primary, and adds one if necessary.
 func (c *Coordinator) linkFor(shard int) int {
 	primary := c.topo.Assignments[shard].Primary
 	if i := c.links.indexOfMember(primary); i >= 0 {
@@ -38,7 +38,8 @@ func (c *Coordinator) linkFor(shard int) int {
 	return len(c.links) - 1
 }
 
-// findParticipants finds the participant of each step; false: one does not know its command.
+// findParticipants assigns each step to its participant. It fails the attempt and returns false if a participant does
+// not support its step's command.
 func (c *Coordinator) findParticipants() bool {
 	if c.env.unsupportedSteps(c.steps) {
 		c.failure, c.mustAbort = ErrUnsupported, true
@@ -56,14 +57,14 @@ func (c *Coordinator) findParticipants() bool {
 	return true
 }
 
-// send sends a round of the program's steps. If it is the only one, which a plan knows, and
-// writes, it also asks to prepare: those on this node first, and others only if that is
-// prepared, see coordinator/participant.
+// sendRound sends a round of the program's steps. The only round of a plan that writes also asks the participants to
+// prepare. The local participant goes first, and the others are asked only if it has prepared; package participant
+// explains why.
 func (c *Coordinator) sendRound(steps []Step, to *reply.Writer) {
 	if c.steps, c.dest = steps, to; !c.findParticipants() {
 		return
 	}
-	first := c.whole != nil // of a program
+	first := c.whole != nil // the first round of a program
 	if first {
 		c.linkKnownShards()
 	}
@@ -80,13 +81,15 @@ func (c *Coordinator) sendRound(steps []Step, to *reply.Writer) {
 	}
 	for i := range c.links {
 		if i != self && (first || c.hasStepsFor(i)) {
-			c.sendRun(i, vote && !c.mustAbort) // else one has refused at once, perhaps the one here, which would count as prepared
+			// Do not ask for votes once a participant has refused. It may be the local one, which would count as
+			// prepared.
+			c.sendRun(i, vote && !c.mustAbort)
 		}
 	}
 	c.known, c.whole = nil, nil
 }
 
-// meetKnown makes links for all that is known to be needed.
+// linkKnownShards adds the participants for all keys and shards that are known in advance.
 func (c *Coordinator) linkKnownShards() {
 	for i := range c.known {
 		c.linkFor(c.known[i].shard)
@@ -97,12 +100,13 @@ func (c *Coordinator) linkKnownShards() {
 	}
 }
 
-// concerns tells whether a participant has steps in this round.
+// hasStepsFor reports whether participant i has steps in this round.
 func (r *round) hasStepsFor(i int) bool {
 	return slices.ContainsFunc(r.places, func(p stepLocation) bool { return int(p.link) == i })
 }
 
-// sendRun sends a participant its part of the round, unless one before it has answered at once that all have committed.
+// sendRun sends participant i its part of the round, unless an earlier participant has just reported that the saga
+// committed.
 func (c *Coordinator) sendRun(i int, vote bool) {
 	if c.phase == committing {
 		return
@@ -114,7 +118,7 @@ func (c *Coordinator) sendRun(i int, vote bool) {
 	c.dispatch(i, c.buildRunRequest(i, vote))
 }
 
-// part returns the order with a participant's part of the round.
+// buildRunRequest returns the request with participant i's part of the round.
 func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
 	o, l := c.newRequest(engine.RequestRun), &c.links[i]
 	o.Round, o.Proto, o.ReadOnly, o.DiscardReplies = l.round, reply.RESP2, c.sharedLocks, c.dest == nil
@@ -146,14 +150,14 @@ func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
 	return o
 }
 
-// workOn returns the order's work for a shard.
+// workOn returns the request's work for a shard, and adds it if necessary.
 func (c *Coordinator) workOn(o *engine.SagaRequest, shard int) *engine.Work {
 	if at := c.work[shard]; at > 0 {
 		return &o.Work[at-1]
 	}
 	n := len(o.Work)
 	if n < cap(o.Work) {
-		o.Work = o.Work[:n+1] // whose lists are used again
+		o.Work = o.Work[:n+1] // Reuse the slices of an earlier element.
 	} else {
 		o.Work = append(o.Work, engine.Work{})
 	}
@@ -172,7 +176,7 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 	return step
 }
 
-// lockKnown adds the locks of known keys that no step names.
+// lockKnown adds locks for the known keys that no step uses.
 func (c *Coordinator) lockKnown(o *engine.SagaRequest, i int) {
 	c.whole.each(func(shard int) {
 		if c.linkFor(shard) == i {
@@ -195,7 +199,7 @@ func (c *Coordinator) lockKnown(o *engine.SagaRequest, i int) {
 	}
 }
 
-// number makes the places of replies, which were counted by shard, count for the participant.
+// indexReplies converts the steps' reply indexes from per-shard to per-participant.
 func (c *Coordinator) indexReplies(o *engine.SagaRequest, i int) {
 	c.starts = append(c.starts[:0], 0)
 	for n := range o.Work {
@@ -208,11 +212,11 @@ func (c *Coordinator) indexReplies(o *engine.SagaRequest, i int) {
 	}
 }
 
-// maxSearchedSteps is how many steps lockKnown searches for a key. With more steps it asks for the lock a second time,
-// which is harmless, because the search would take quadratic time.
+// maxSearchedSteps is the most steps that lockKnown searches for a key, which avoids quadratic time. With more steps it
+// may request a lock twice, which is harmless.
 const maxSearchedSteps = 64
 
-// named tells whether a step of w is on the key.
+// hasStepOn reports whether any step of w uses the key.
 func hasStepOn(w *engine.Work, k *keyRef) bool {
 	for i := range w.Steps {
 		s := &w.Steps[i]
@@ -223,8 +227,8 @@ func hasStepOn(w *engine.Work, k *keyRef) bool {
 	return false
 }
 
-// deliver puts the replies of the round where the program wants them, in the
-// order of its steps. It returns false if they exceed the limit of that writer.
+// deliver appends the round's replies, in step order, to the writer that the program chose. It returns false if they
+// exceed that writer's limit.
 func (c *Coordinator) deliver() (complete bool) {
 	if c.dest == nil {
 		return true
@@ -246,7 +250,7 @@ func (c *Coordinator) deliver() (complete bool) {
 	return !w.Exceeded()
 }
 
-// head returns an empty order, whose memory is the coordinator's.
+// newRequest returns an empty request of the given kind. It is valid until the next call, because its memory is reused.
 func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
 	era := c.era
 	if !c.inEra && !c.retainOutcome {
@@ -260,7 +264,7 @@ func (c *Coordinator) newRequest(kind engine.RequestKind) *engine.SagaRequest {
 	return o
 }
 
-// sendEnd tells a participant how the saga ends.
+// sendDecision tells participant i to commit or abort.
 func (c *Coordinator) sendDecision(i int, kind engine.RequestKind) {
 	o := c.newRequest(kind)
 	o.WillRetry = kind == engine.RequestAbort && c.failure == ""
@@ -276,7 +280,7 @@ func (c *Coordinator) dispatch(i int, o *engine.SagaRequest) {
 	}
 	l.kind, l.idleSinceTick, l.waitsForLocks = o.Kind, false, false
 	before := l.mayHaveArrived
-	l.mayHaveArrived = true // also if this panics
+	l.mayHaveArrived = true // Set this first, in case sending panics.
 	if a := c.port.SendRequest(l.to, l.incarnation, o); a != nil {
 		l.mayHaveArrived = before || a.Kind < engine.ResponseLost
 		c.recordResponse(i, a)
@@ -285,7 +289,7 @@ func (c *Coordinator) dispatch(i int, o *engine.SagaRequest) {
 	}
 }
 
-// repeat sends the last order of a participant again.
+// resend sends participant i its latest request again.
 func (c *Coordinator) resend(i int) {
 	l := &c.links[i]
 	if l.kind == engine.RequestRun {

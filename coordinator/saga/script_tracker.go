@@ -13,39 +13,40 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Running has the scripts of a node that run by messages, each on a goroutine of its own. It
-// does not have those that run on event loops, which end or leave these within inlineSteps and
-// inlineTicks. Tick gives it the time. It may be used from any goroutine.
+// ScriptTracker tracks the scripts that run as actors on a node, for BUSY errors, SCRIPT KILL and FUNCTION KILL. It
+// does not track scripts on event loops, which finish or escalate within inlineSteps and inlineTicks. It gets the time
+// from Tick and is safe for concurrent use.
 type ScriptTracker struct {
 	busy  atomic.Uint32 // a ScriptKind
 	ticks atomic.Uint64
 
 	mu        sync.Mutex
-	list      []*runningScript // in the order in which they began
-	now       int64            // Unix milliseconds of the last tick
-	stopped   bool             // the node stops
-	announced bool             // other nodes know that one is slow
-	// others has the other nodes that run slow ones.
+	list      []*runningScript // in start order
+	now       int64            // the time of the latest tick, in Unix milliseconds
+	stopped   bool             // The node is shutting down.
+	announced bool             // The other nodes have been told about a slow script.
+	// others holds the other nodes that are running slow scripts.
 	others map[topology.MemberNumber]busyNode
 }
 
-// busyNode is what another node has said last, and when.
+// busyNode is another node's latest report of a slow script.
 type busyNode struct {
 	kind ScriptKind
 	at   int64
 }
 
-// ScriptKind tells scripts from functions, as each are killed by a command of their own. Nodes send each other its values.
+// ScriptKind distinguishes scripts from functions, which are killed by different commands. Its values are sent between
+// nodes.
 type ScriptKind uint8
 
-// The kinds.
+// The kinds of script.
 const (
 	NoScript ScriptKind = iota
 	EvalScript
 	FunctionScript
 )
 
-// Killer returns the command that ends scripts of this kind.
+// KillCommand returns the command that kills scripts of this kind.
 func (k ScriptKind) KillCommand() string {
 	if k == FunctionScript {
 		return "FUNCTION KILL"
@@ -53,18 +54,18 @@ func (k ScriptKind) KillCommand() string {
 	return "SCRIPT KILL"
 }
 
-// Busy returns the error for commands while a script of this kind is slow.
+// BusyError returns the error that commands get while a script of this kind is slow.
 func (k ScriptKind) BusyError() reply.Error {
 	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.KillCommand() + " or SHUTDOWN NOSAVE.")
 }
 
-// FunctionCall is an FCALL that runs.
+// FunctionCall describes a running FCALL.
 type FunctionCall struct {
 	Name string
 	Args [][]byte
 }
 
-// functionCall returns nil without a function.
+// functionCall describes a call of f. It returns nil if f is nil.
 func functionCall(f *script.Function, args [][]byte) *FunctionCall {
 	if f == nil {
 		return nil
@@ -72,17 +73,17 @@ func functionCall(f *script.Function, args [][]byte) *FunctionCall {
 	return &FunctionCall{f.Name, args}
 }
 
-// runningScript is one of them. Its interpreter reads kill; Running.mu guards the rest.
+// runningScript is a tracked script. Its interpreter reads kill, and ScriptTracker.mu guards the other fields.
 type runningScript struct {
 	kill   atomic.Bool
 	client uint64
 	since  int64         // Unix milliseconds
-	wrote  bool          // it has called a write command
-	slow   bool          // it is over the threshold
-	call   *FunctionCall // nil: it is EVAL's
+	wrote  bool          // It has called a write command.
+	slow   bool          // It has exceeded the busy threshold.
+	call   *FunctionCall // nil for EVAL
 
-	executed int64 // Milliseconds for which the script has executed, up to the time measured.
-	measured int64 // Unix milliseconds.
+	executed int64 // execution time in milliseconds, as of measured
+	measured int64 // Unix milliseconds
 	waiting  bool  // The script is waiting for a lock, a shard, another node or its connection.
 }
 
@@ -107,29 +108,30 @@ func (s *runningScript) kind() ScriptKind {
 
 // SlowScript describes a script that has become slow, for the log.
 type SlowScript struct {
-	Client uint64 // the client's id, 0: not known
+	Client uint64 // the client's ID, or 0 if unknown
 	Millis int64  // how long it has executed
 	Kind   ScriptKind
 }
 
-// errScriptKilled answers a write of a script that was killed a moment ago.
+// errScriptKilled is the reply to a write by a script that has just been killed.
 const errScriptKilled reply.Error = "ERR Script killed by user with SCRIPT KILL..."
 
-// Busy tells whether a script runs for longer than the threshold, on any node.
+// Busy reports whether a script on any node has exceeded the busy threshold.
 func (r *ScriptTracker) Busy() bool { return r.BusyWith() != NoScript }
 
-// BusyWith returns the kind of such a script.
+// BusyWith returns the kind of script that makes Busy true, or NoScript.
 func (r *ScriptTracker) BusyWith() ScriptKind { return ScriptKind(r.busy.Load()) }
 
-// Tick sets the time, in Unix milliseconds, and marks scripts as slow that have executed for threshold
-// milliseconds or more; 0: none. Time spent waiting does not count. It returns those that it has newly marked.
+// Tick sets the current time in Unix milliseconds, and marks scripts as slow once they have executed for threshold
+// milliseconds. Time spent waiting does not count, and a threshold of 0 disables the check. Tick returns the scripts
+// that have just become slow.
 func (r *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ticks.Add(1)
 	r.now = now
 	for _, s := range r.list {
-		s.since = min(s.since, now) // the clock may have been set back
+		s.since = min(s.since, now) // The clock may have been set back.
 		s.measure(now)
 		was := s.slow
 		s.slow = threshold > 0 && s.executed >= threshold
@@ -144,13 +146,13 @@ func (r *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 
 func (r *ScriptTracker) updateBusy() {
 	kind := r.slowKind()
-	for _, n := range r.others { // the order is not seen
+	for _, n := range r.others { // Iteration order does not matter.
 		kind = max(kind, n.kind)
 	}
 	r.busy.Store(uint32(kind))
 }
 
-// slow returns the kind of a slow script of this node.
+// slowKind returns the kind of a slow script on this node, or NoScript.
 func (r *ScriptTracker) slowKind() (kind ScriptKind) {
 	for _, s := range r.list {
 		if s.slow {
@@ -160,13 +162,13 @@ func (r *ScriptTracker) slowKind() (kind ScriptKind) {
 	return kind
 }
 
-// of returns the scripts of a kind.
+// ofKind returns the running scripts of the given kind.
 func (r *ScriptTracker) ofKind(kind ScriptKind) []*runningScript {
 	return slices.DeleteFunc(slices.Clone(r.list), func(s *runningScript) bool { return s.kind() != kind })
 }
 
-// Function returns a copy of the call of a function that began first, and for how many milliseconds it has run; nil if
-// none runs.
+// Function returns a copy of the oldest running function call and its duration in milliseconds. It returns nil if no
+// function is running.
 func (r *ScriptTracker) Function() (call *FunctionCall, millis int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,10 +180,10 @@ func (r *ScriptTracker) Function() (call *FunctionCall, millis int64) {
 	return &FunctionCall{s.call.Name, argbuf.Clone(s.call.Args)}, max(0, r.now-s.since)
 }
 
-// forgetBusy is after how many milliseconds a node that says nothing more does not count as busy.
+// peerBusyTimeout is how many milliseconds another node counts as busy after its latest report.
 const peerBusyTimeout = 2000
 
-// Elsewhere notes that another node runs slow scripts, or does not any more.
+// SetPeerBusy records which kind of slow script another node is running, if any.
 func (r *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +196,8 @@ func (r *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind)
 	r.updateBusy()
 }
 
-// News tells, after a Tick, whether this node runs slow scripts, and whether the others are to be told so.
+// Announcement returns the kind of slow script that this node is running, and whether to send that to the other nodes.
+// Call it after Tick.
 func (r *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,8 +207,8 @@ func (r *ScriptTracker) Announcement() (busy ScriptKind, announce bool) {
 	return busy, announce
 }
 
-// Kill ends all slow scripts of a kind or, if there is none, the one that has run for the longest time.
-// Scripts that have written go on. It returns how many run, and how many it has ended.
+// Kill kills all slow scripts of a kind or, if there are none, the longest-running one. It spares scripts that have
+// written. It returns how many scripts were running and how many it killed.
 func (r *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,8 +227,7 @@ func (r *ScriptTracker) Kill(kind ScriptKind) (running, killed int) {
 	return len(list), killed
 }
 
-// End ends all scripts as the node stops, also those that have written and those that begin
-// later.
+// KillAll kills all scripts for a shutdown, including those that have written and those that start later.
 func (r *ScriptTracker) KillAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -263,7 +265,8 @@ func (r *ScriptTracker) end(s *runningScript) {
 	}
 }
 
-// mayWrite protects a script from Kill, as it is about to write; false: it was killed already.
+// mayWrite protects a script from Kill because it is about to write. It returns false if the script has already been
+// killed.
 func (r *ScriptTracker) mayWrite(s *runningScript) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -2,11 +2,11 @@ package saga
 
 import "testing"
 
-// kills checks what SCRIPT KILL finds and ends.
+// expectKill calls Kill and checks how many scripts it finds and kills.
 func (r *ScriptTracker) expectKill(t *testing.T, running, killed int) {
 	t.Helper()
 	if n, k := r.Kill(EvalScript); n != running || k != killed {
-		t.Errorf("%d run and %d were killed, want %d and %d", n, k, running, killed)
+		t.Errorf("got %d running and %d killed, want %d and %d", n, k, running, killed)
 	}
 }
 
@@ -22,23 +22,23 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 		t.Fatalf("slow at the threshold: %v", slow)
 	}
 	if slow := r.Tick(1061, 50); len(slow) != 0 {
-		t.Errorf("told again of %v", slow)
+		t.Errorf("reported again: %v", slow)
 	}
 	if !r.mayWrite(b) {
-		t.Error("a script that was not killed may not write")
+		t.Error("a script that was not killed is not allowed to write")
 	}
 	r.expectKill(t, 3, 1)
 	if !a.kill.Load() || b.kill.Load() || c.kill.Load() {
-		t.Error("not the slow script that has not written was killed")
+		t.Error("want only the slow script that has not written to be killed")
 	}
 	if r.mayWrite(a) {
-		t.Error("a killed script may write")
+		t.Error("a killed script is allowed to write")
 	}
 	if r.end(a); !r.Busy() {
-		t.Error("not busy, but one slow script runs")
+		t.Error("not busy although a slow script is running")
 	}
 	if r.end(b); r.Busy() {
-		t.Error("busy with a script that is not slow")
+		t.Error("busy although no script is slow")
 	}
 	r.expectKill(t, 1, 1)
 	if !c.kill.Load() {
@@ -48,7 +48,7 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	r.expectKill(t, 0, 0)
 }
 
-// Without slow scripts the oldest is killed, and only that one.
+// If no script is slow, only the oldest one is killed.
 func TestKillWithoutThreshold(t *testing.T) {
 	var r ScriptTracker
 	young, old := r.begin(1, 2000, nil), r.begin(2, 1000, nil)
@@ -57,12 +57,12 @@ func TestKillWithoutThreshold(t *testing.T) {
 	}
 	r.expectKill(t, 2, 1)
 	if young.kill.Load() || !old.kill.Load() {
-		t.Error("not the oldest was killed")
+		t.Error("want only the oldest script to be killed")
 	}
 }
 
-// A script that begins long after its call, as the last of a transaction does,
-// is not slow at once; and a clock that is set back makes none slow later.
+// A script that starts long after its call, such as the last one in a transaction, is not immediately slow. Setting the
+// clock back does not delay its detection either.
 func TestScriptExecutionTime(t *testing.T) {
 	var r ScriptTracker
 	r.Tick(5000, 100)
@@ -75,7 +75,7 @@ func TestScriptExecutionTime(t *testing.T) {
 		t.Error("not slow 100 ms after the clock was set back")
 	}
 	if r.Tick(3101, 0); r.Busy() {
-		t.Error("busy after the threshold was taken away")
+		t.Error("still busy after the threshold was disabled")
 	}
 }
 
@@ -85,11 +85,11 @@ func TestKillAll(t *testing.T) {
 	r.mayWrite(s)
 	r.KillAll()
 	if !s.kill.Load() || !r.begin(2, 2, nil).kill.Load() {
-		t.Error("a script outlives the node")
+		t.Error("a script survives shutdown")
 	}
 }
 
-// A process that was stopped or starved of CPU does not find its short scripts slow when it runs again.
+// Short scripts do not count as slow after the process was paused or starved of CPU.
 func TestStalledProcessIsNotBusy(t *testing.T) {
 	var r ScriptTracker
 	r.begin(1, 1000, nil)

@@ -5,11 +5,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// identified tells whether shards need to know who sends the call, see engine.Client.
+// hasClientState reports whether shards need to know which client sent the call. See engine.Client.
 func (c *Call) hasClientState() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch }
 
-// clientOf returns what the shard of a step is to know of the client. Steps of a command that writes may read, too, but
-// the client keeps nothing of that. A script's declared keys count as read if it has read any, see remember.
+// clientOf returns what the shard of a step needs to know about the client. A write command may have steps that read,
+// but the client caches nothing from those. If a script reads any key, all of its declared keys count as read (see
+// trackKeys).
 func (t *Tx) clientOf(s *Step) engine.Client {
 	if t.Call == nil || !t.Call.hasClientState() || s.Cmd == nil || s.Key == 0 {
 		return engine.Client{}
@@ -18,7 +19,8 @@ func (t *Tx) clientOf(s *Step) engine.Client {
 	if s.Each != nil {
 		return engine.Client{NoTouch: client.NoTouch}
 	}
-	direct := t.Cmd.Flags&command.Internal != 0 && s.Cmd.Flags&command.Internal == 0 // in a transaction
+	// A command queued in a transaction.
+	direct := t.Cmd.Flags&command.Internal != 0 && s.Cmd.Flags&command.Internal == 0
 	if t.Cmd.ACL&command.CatScripting != 0 {
 		client.Tracks = t.isTrackingStep(s)
 	} else if t.scripted || !direct && t.Cmd.Flags&command.ReadOnly == 0 {
@@ -27,14 +29,15 @@ func (t *Tx) clientOf(s *Step) engine.Client {
 	return client
 }
 
-// remembers tells whether a step of a script is one of remember. A workspace does not know of clients, so the shard runs it.
+// isTrackingStep reports whether a script's step comes from trackKeys. Such a step must run on its shard, because a
+// workspace does not know about clients.
 func (t *Tx) isTrackingStep(s *Step) bool {
 	return t.Call.Client.Tracks && !t.scripted && s.Cmd.Name == trackingCommand
 }
 
 const trackingCommand = "~exists"
 
-// remember makes the shards of keys note that the client has read them.
+// trackKeys makes the keys' shards record, for client-side caching, that the client has read them.
 func (t *Tx) trackKeys(keys [][]byte) {
 	if len(keys) == 0 {
 		return

@@ -10,41 +10,41 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Program carries out one command that spans shards: it parses t.Args, runs
-// steps, and writes exactly one reply to t.Out. Steps run in the database t.DB,
-// which a program may change for a while. It keeps nothing between runs, as it may
-// be stopped at any step and be run again from the start.
+// Program implements one command that spans shards. It parses t.Args, runs steps, and writes exactly one reply to
+// t.Out. Steps run in the database t.DB, which a program may change temporarily. A program must keep no state between
+// runs, because it may be stopped at any step and restarted from the beginning.
 type Program func(t *Tx)
 
-// Command joins a row to its program.
+// Command binds a command spec to its implementation.
 type Command struct {
 	Spec *command.Spec
-	// Run carries the command out. It may be nil if Plan fits every call.
+	// Run executes the command. It may be nil if Plan fits every call.
 	Run  Program
 	Plan *Plan
-	// Repeat, if not nil, carries the call out n times, one after the other, in as many rounds as once. It calls
-	// replied after each reply. Its first two keys must differ.
+	// Repeat, if not nil, executes the call n times in sequence, using no more rounds than a single execution. It calls
+	// replied after each reply. The first two keys of the call must differ.
 	Repeat func(t *Tx, n int, replied func())
-	// Glance, if not nil, may answer a call without using any shard. Transactions and scripts
-	// do not use it.
+	// FastPath, if not nil, may answer a call without using any shard. It is not used within transactions and scripts.
 	FastPath func(e *Env, call *Call) (done bool)
-	// Computes tells that the program may use keys that its row's key specs do not find
-	// (scripts; COPY and MOVE, whose other key is in another database).
+	// Dynamic means that the program may use keys that its key specs do not cover. This applies to scripts, and to COPY
+	// and MOVE, whose other key is in another database.
 	Dynamic bool
-	// Declares, if not nil, tells that with these arguments the specs find all keys even so.
+	// DeclaresKeys, if not nil, reports whether the key specs of a Dynamic command cover all keys for the given
+	// arguments.
 	DeclaresKeys func(args [][]byte) bool
-	// Begins, if not nil, tells that a command over all shards uses those that it needs one after the other, not all at one
-	// moment, and the slot that it begins with, if its arguments are right. In a transaction or script it uses all at once.
+	// StartSlot is set for an all-shard command that visits shards one at a time instead of locking them all at once.
+	// It returns the first slot, or false if the arguments are invalid. Within a transaction or script, the command
+	// still locks all shards.
 	StartSlot func(args [][]byte) (in uint16, ok bool)
-	// Hurries tells that a program with Computes stops before it keeps an event loop for long.
+	// LoopSafe means that a Dynamic program escalates before it would block an event loop for long.
 	LoopSafe bool
-	// Workspace tells that the program may run in a workspace: it is a script.
+	// Workspace means that the program is a script and may run in a workspace.
 	Workspace bool
-	// Anywhere tells whether the program may find keys on any shard. Then it is best begun
-	// with all shards. Nil: no.
+	// AnyShard, if not nil, reports whether the program may discover keys on any shard. Such a program is best started
+	// with all shards locked.
 	AnyShard func(args [][]byte) bool
-	// Shares tells whether the program only reads keys, so that it can share their locks.
-	// Nil: no, or a Plan tells.
+	// SharesLocks, if not nil, reports whether the program is read-only and can share its locks. A Plan needs no
+	// SharesLocks, because its steps are known.
 	SharesLocks func(args [][]byte) bool
 }
 
@@ -52,68 +52,64 @@ type Command struct {
 type Step struct {
 	Cmd  *command.Info
 	Args [][]byte
-	// Key is the position of the key in Args. With 0 the step is for the whole
-	// of the shard numbered Shard.
+	// Key is the position of the key in Args. If it is 0, the step applies to the whole shard with the index Shard.
 	Key   int
 	Shard int
-	// Each, if not nil, are keys of Shard. Cmd, which only reads, runs on each of them, as the
-	// argument Key. Each is never changed, and its memory not used again.
+	// Each, if not nil, holds keys of Shard. Cmd must be read-only, and runs once for each of them, with that key at
+	// position Key. The memory of Each must never be modified or reused.
 	Each argbuf.Packed
-	// Wait, if not nil, is added to the queue of the key, and Cmd does not run.
+	// Wait, if not nil, is added to the key's wait queue instead of running Cmd.
 	Wait *engine.Waiter
-	// Unheard tells that the program only looks whether the reply is an error, and may learn of
-	// that later.
+	// ReplyUnused means that the program only needs to know whether the reply is an error, and may learn that later.
 	ReplyUnused bool
-	// Reply is the step's answer in RESP2, valid until the program ends.
+	// Reply is the step's reply in RESP2. It is valid until the program ends.
 	Reply []byte
 
-	from, to int                // of Reply, in the writer that took it
-	expect   engine.Expectation // of a step that runs after the program has ended
+	from, to int                // the offsets of Reply in the writer that received it
+	expect   engine.Expectation // for a step that runs after the program has returned
 }
 
-// Offset returns where Reply begins in the writer that Tx.DoIn was given.
+// Offset returns the offset of Reply in the writer that was passed to Tx.DoIn.
 func (s *Step) Offset() int { return s.from }
 
-// Call is a command, transaction or script that a gateway wants carried out. Its memory is the
-// caller's. A call by messages needs memory of its own until it is done, see Own.
+// Call is a command, transaction or script that the gateway submits. The caller owns its memory. A coordinated call
+// needs its own memory until it is done; see Clone.
 type Call struct {
 	Cmd  *command.Info
 	Args [][]byte
 	DB   int
 	Now  int64 // Unix milliseconds
 	Out  *reply.Writer
-	// Client is who sends it; without an id that is not known.
+	// Client identifies the sender. Its ID is 0 if the sender is unknown.
 	Client engine.Client
 	// Queue and Watches are the commands and the watched keys of an EXEC.
 	Queue   []Queued
 	Watches []Watch
-	// Group has the calls that this one carries out, see Group.
+	// Batch, if not nil, holds the calls that this call executes.
 	Batch *Batch
-	// Node, if not nil, restricts commands whose rows say OfNode to the shards that this node
-	// has in that directory.
+	// NodeScope, if not nil, restricts commands that apply per node in cluster mode to the shards whose primary this
+	// node is in that topology.
 	NodeScope *topology.Topology
-	// Selected is called with the database at the end of EXEC, if a SELECT in it has changed
-	// that.
+	// OnSelect is called with the new database at the end of an EXEC in which a SELECT changed it.
 	OnSelect func(db int)
-	// Local runs commands that belong to the connection.
+	// Local runs connection-level commands.
 	Local Local
-	// Post runs a function on the connection's own goroutine, soon and once, even if the
-	// connection has ended by then. Only calls by messages need it: for Local, Block and the
-	// functions that programs defer.
+	// Post runs a function asynchronously on the connection's goroutine, exactly once, even if the connection has
+	// closed. Only coordinated calls need it, for Local, Block and deferred functions.
 	Post func(func())
 	Policy
-	// Block is called when the program blocks; nil where it must not (in EXEC and scripts).
+	// Block is called when the program blocks. It is nil where blocking is not allowed, as in EXEC and scripts.
 	Block func(*Blocked)
-	// Waited tells that the call runs again after it was blocked. Then it passes over keys of
-	// another type than it waits for.
+	// Resumed means that the call is running again after it was blocked. It then skips keys whose type is not the one
+	// that it waits for.
 	Resumed bool
 	// Allowance is engine.Probation if the call was in flight at a node that failed.
 	Allowance engine.LimitClass
 }
 
-// concerns tells whether a command over all shards includes this one. Clients of a Redis Cluster
-// send such a command to every node. A write then includes shards on their way to this node
-// too, so that it misses none that moves meanwhile.
+// includesShard reports whether an all-shard command covers the given shard. Cluster-mode clients send such a command
+// to every node, so it covers only this node's shards. A write also covers the shards that are moving to this node, so
+// that none is missed during a move.
 func (c *Call) includesShard(cmd *command.Info, shard int) bool {
 	if c.NodeScope == nil || !cmd.NodeScoped {
 		return true
@@ -128,15 +124,15 @@ type Queued struct {
 	Args [][]byte
 }
 
-// Watch is a watched key and the version its shard gave it.
+// Watch is a watched key and the version that its shard reported.
 type Watch struct {
 	DB      int
 	Key     []byte
 	Version int64
 }
 
-// Local runs commands of RouteLocal for EXEC and scripts, on the connection's own goroutine. db
-// is the database that they have selected.
+// Local runs connection-level commands (command.RouteLocal) for EXEC and scripts, on the connection's goroutine. The
+// argument db points to the database that the transaction or script has selected.
 type Local interface {
 	RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply.Writer, t *Tx)
 }
@@ -147,7 +143,7 @@ type Preparer interface {
 	Preparation(cmd *command.Info, args [][]byte) (work func() any)
 }
 
-// runLocal runs a command of the connection. Its slow part, if any, runs first and off the event loop.
+// runLocal runs a connection-level command. Its slow part, if any, runs first and off the event loop.
 func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
 	if p, ok := t.Call.Local.(Preparer); ok {
 		if work := p.Preparation(cmd, args); work != nil {
@@ -159,22 +155,22 @@ func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
 	t.exec.runLocal(t, cmd, args)
 }
 
-// executor runs a program's steps: inline or by messages.
+// executor runs a program's steps, either inline or through a coordinator.
 type executor interface {
-	// do runs steps at their shards, in an order that keeps each shard's, and
-	// appends their replies to w in order, marking each step's part.
+	// do runs steps on their shards, preserving their order within each shard. It appends the replies to w in step
+	// order and records each step's offsets.
 	do(t *Tx, steps []Step, w *reply.Writer)
-	// local runs a command of the connection.
+	// runLocal runs a connection-level command.
 	runLocal(t *Tx, cmd *command.Info, args [][]byte)
-	// hurried tells whether others wait for this goroutine, so that a program should stop
-	// rather than take long.
+	// mustNotBlock reports whether the program is running on an event loop, so that it should escalate instead of
+	// taking long.
 	mustNotBlock() bool
-	// held returns the shards that the command is about if this goroutine owns them all, else
-	// nil.
+	// lockedShards returns the shards that the command covers if this goroutine has locked all of them, and nil
+	// otherwise.
 	lockedShards(t *Tx) []*shard.Handle
 }
 
-// Tx is one run of a program.
+// Tx is the context of one run of a program.
 type Tx struct {
 	Args [][]byte
 	Cmd  *command.Info
@@ -182,7 +178,7 @@ type Tx struct {
 	Now  int64
 	Out  *reply.Writer
 	Call *Call
-	// Nested tells that the program runs inside EXEC or a script, and must not block.
+	// Nested means that the program runs inside EXEC or a script and must not block.
 	Nested bool
 
 	env  *Env
@@ -191,32 +187,32 @@ type Tx struct {
 	deferred    []func()
 	beforeReply func(done func()) // see HoldReply
 
-	scripted    bool // the program under way is a command of a script
-	replyUnused bool // whose reply the script does not want
+	scripted    bool // The running program was called by a script.
+	replyUnused bool // The script ignores that program's reply.
 	script      *scriptRun
 	// Prepared is the result of the slow part of the local command that is running. See Preparer.
 	Prepared any
 
-	functions *script.Functions // as the transaction has changed them, nil: it has not
+	functions *script.Functions // the libraries as modified by the transaction, or nil if unmodified
 
 	then Queued // see Then
 }
 
-// buffers is memory that a Tx uses for each program.
+// buffers holds the memory that a Tx reuses for each program.
 type buffers struct {
-	scratch reply.Writer // replies to steps
+	scratch reply.Writer // step replies
 	one     [1]Step
 	steps   []Step // see Steps
 	index   []uint64
 }
 
-// Mark returns a mark for Drop.
+// Mark returns a position to pass to DropReplies.
 func (b *buffers) Mark() int { return len(b.scratch.Buf) }
 
-// Drop lets the next steps use the memory of the replies that have come since the mark.
+// DropReplies invalidates the replies received since mark, so that later steps can reuse their memory.
 func (b *buffers) DropReplies(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
 
-// Index returns n zeros, for a hash table, in memory that the next Index uses again.
+// Index returns n zeros for use as a hash table. The next call of Index reuses the memory.
 func (b *buffers) Index(n int) []uint64 {
 	if cap(b.index) < n {
 		b.index = make([]uint64, n)
@@ -226,15 +222,15 @@ func (b *buffers) Index(n int) []uint64 {
 	return b.index
 }
 
-// Do runs steps and sets their Reply.
+// Do runs steps and sets the Reply of each.
 func (t *Tx) Do(steps []Step) {
 	t.exec.do(t, steps, &t.scratch)
 	t.setReplies(steps)
 }
 
-// Finish runs the program's last steps, which cannot fail and whose replies are not needed. By
-// messages the shards carry them out when they prepare, which saves a round trip. So their words must
-// stay valid after the program has returned. If a step fails nevertheless, the whole call is undone.
+// DoAtPrepare runs the program's last steps, which must not fail and whose replies are not needed. In coordinated mode
+// the shards run them when they prepare, which saves a round trip. Their arguments must therefore stay valid after the
+// program returns. If a step fails anyway, the whole call is rolled back.
 func (t *Tx) DoAtPrepare(steps []Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && r.workspace == nil {
 		for i := range steps {
@@ -246,12 +242,13 @@ func (t *Tx) DoAtPrepare(steps []Step) {
 	t.Do(steps)
 	for i := range steps {
 		if !engine.ExpectSuccess.MetBy(steps[i].Reply) {
-			panic("saga: the final step " + steps[i].Cmd.Name + " has failed: " + string(steps[i].Reply))
+			panic("saga: final step " + steps[i].Cmd.Name + " failed: " + string(steps[i].Reply))
 		}
 	}
 }
 
-// Last runs the program's last step, which cannot fail, and whose reply ends the client's. It saves what Finish saves.
+// DoLast runs the program's last step, which must not fail and whose reply completes the client's reply. Like
+// DoAtPrepare, it saves a round trip.
 func (t *Tx) DoLast(s Step) {
 	if r, ok := t.exec.(*run); ok && !t.Nested && !r.interleaved {
 		r.finalSteps, r.finalHasReply = []Step{s}, true
@@ -261,7 +258,7 @@ func (t *Tx) DoLast(s Step) {
 	t.DoAndReply(t.one[:])
 }
 
-// hand sets the steps' replies, which are in scratch.
+// setReplies points each step's Reply at its part of the scratch buffer.
 func (t *Tx) setReplies(steps []Step) {
 	for i := range steps {
 		if s := &steps[i]; s.to != replySet {
@@ -270,10 +267,10 @@ func (t *Tx) setReplies(steps []Step) {
 	}
 }
 
-// lent stands in Step.to if the step has its reply already.
+// replySet is the value of Step.to for a step whose Reply is already set.
 const replySet = -1
 
-// DoIn is Do, but appends the replies to w, where they stay valid.
+// DoIn is like Do, but appends the replies to w, where they stay valid.
 func (t *Tx) DoIn(w *reply.Writer, steps []Step) {
 	t.exec.do(t, steps, w)
 	for i := range steps {
@@ -281,19 +278,18 @@ func (t *Tx) DoIn(w *reply.Writer, steps []Step) {
 	}
 }
 
-// Into runs steps and appends their replies to the client's, in order.
+// DoAndReply runs steps and appends their replies to the client's reply, in order.
 func (t *Tx) DoAndReply(steps []Step) { t.exec.do(t, steps, t.Out) }
 
-// Ask runs one engine command, whose key is its first argument, and returns its reply in
-// RESP2.
+// DoOne runs one engine command whose key is args[1], and returns its reply in RESP2.
 func (t *Tx) DoOne(cmd *command.Info, args ...[]byte) []byte {
 	steps := []Step{{Cmd: cmd, Args: args, Key: 1}}
 	t.Do(steps)
 	return steps[0].Reply
 }
 
-// Steps returns n empty steps, in memory that the next Steps uses again. A program that needs
-// two lists at once makes its own.
+// Steps returns n zeroed steps. The next call of Steps reuses the memory, so a program that needs two lists at once
+// must allocate its own.
 func (t *Tx) Steps(n int) []Step {
 	if cap(t.steps) < n {
 		t.steps = make([]Step, n)
@@ -303,25 +299,24 @@ func (t *Tx) Steps(n int) []Step {
 	return t.steps
 }
 
-// Find returns a command of the table, internal or not, by its name. It panics if there is
-// none.
+// Find returns the command with the given name, which may be internal. It panics if there is none.
 func (t *Tx) Find(name string) *command.Info { return t.env.Find(name) }
 
-// Shards returns the number of shards, for programs over all of them.
+// Shards returns the number of shards in the cluster.
 func (t *Tx) Shards() int { return t.env.Slots.Shards() }
 
-// Concerns tells whether a command over all shards includes this one.
+// IncludesShard reports whether the running all-shard command covers the given shard.
 func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, shard) }
 
-// Held returns the shards that a command over all of them includes, if the program may read
-// their engines directly; nil: it must run steps. The program must not change them.
+// LockedShards returns the shards that an all-shard command covers, if the program may read their engines directly. It
+// must not modify them. If the result is nil, the program must use steps.
 func (t *Tx) LockedShards() []*shard.Handle { return t.exec.lockedShards(t) }
 
-// Env returns what all sagas of the node share.
+// Env returns the state that all sagas of the node share.
 func (t *Tx) Env() *Env { return t.env }
 
-// Run runs any command inside this saga and appends its reply to t.Out. EXEC does so with its
-// queue, and a script with redis.call. The caller has checked the arguments.
+// Run runs any command within this saga and appends its reply to t.Out. EXEC uses it for queued commands, and scripts
+// for redis.call. The caller must have validated the arguments.
 func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	switch cmd.Route {
 	case command.RouteSingle:
@@ -340,7 +335,7 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 	}
 }
 
-// nested runs another program inside this one.
+// runNested runs another program within this one.
 func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	outerArgs, outerCmd, outerNested, outerSteps, scratch := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
 	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
@@ -349,15 +344,16 @@ func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 	t.scratch.Buf = t.scratch.Buf[:scratch]
 }
 
-// Then makes another command run after the present one, which is a Local's, and reply for it. A
-// Local cannot call Run, as it is not on the program's goroutine.
+// Then schedules a command to run after the current connection-level command and to reply in its place. A Local needs
+// it because it runs on another goroutine and so cannot call Run.
 func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.then = Queued{cmd, args} }
 
-// Defer makes f run once the saga is committed. It is for effects that cannot be undone.
+// Defer schedules f to run once the saga has committed. It is for side effects that cannot be rolled back.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
 
-// HoldReply makes the reply wait: once the saga is committed, beforeReply is called, and the reply is sent when it calls
-// done. beforeReply must not block. A call on an event loop cannot wait, so it is undone and runs again as an actor.
+// HoldReply delays the reply. Once the saga has committed, beforeReply is called, and the reply is sent when it calls
+// done. The function beforeReply must not block. A call on an event loop cannot wait, so it is rolled back and runs
+// again as an actor.
 func (t *Tx) HoldReply(beforeReply func(done func())) {
 	if t.exec.mustNotBlock() {
 		panic(escalate{})
@@ -366,11 +362,11 @@ func (t *Tx) HoldReply(beforeReply func(done func())) {
 	t.Defer(func() {}) // A call with deferred functions is never batched, and its reply takes the path that can wait.
 }
 
-// BeforeReply returns what the program has passed to HoldReply, or nil. It is valid during a Port.Reply that has deferred
-// functions.
+// BeforeReply returns what the program has passed to HoldReply, or nil. It is valid during a Port.Reply that has
+// deferred functions.
 func (c *Coordinator) BeforeReply() func(done func()) { return c.run.tx.beforeReply }
 
-// SumReplies adds up replies that are integers.
+// SumReplies returns the sum of the steps' integer replies.
 func SumReplies(steps []Step) (sum int64) {
 	for i := range steps {
 		v, _ := reply.Parse(steps[i].Reply)

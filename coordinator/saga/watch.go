@@ -2,7 +2,7 @@ package saga
 
 import "github.com/troupedb/troupe/shard/command"
 
-// Programs that only gateways call, by name.
+// The names of internal programs that only the gateway calls.
 const (
 	ExecName  = "~exec"
 	WatchName = "~watchkeys"
@@ -22,7 +22,7 @@ var watchKeysSpec = command.Spec{
 	Route: command.RouteSaga,
 }
 
-// watchKeys replies with the version of each key, all at one moment.
+// watchKeys replies with the versions of the keys, all read at one point in time.
 func watchKeys(t *Tx) {
 	steps := t.Steps(len(t.Args) - 1)
 	watch := t.Find("~watch")

@@ -13,68 +13,67 @@ import (
 	"github.com/troupedb/troupe/shard/types/generic"
 )
 
-// workspace is a private copy of keys that a script uses, at the coordinator. With it a script
-// needs no round of messages for each command. The first round locks the declared keys and
-// fetches their values, and the script runs on the copy. Other keys are fetched when it comes to
-// them. Its writes run again at the shards with the order to prepare. They have the same results
-// there, as nobody else can change the keys.
+// workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
+// command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
+// Other keys are fetched when the script first uses them. The script's writes are repeated on the shards with the
+// prepare request. They have the same results there, because the keys are locked.
 //
-// For some commands that is not certain: on a key that may soon expire, of chance, or with much
-// data. Those the shards carry out, after the writes so far if these are on the same keys. If their
-// replies differ from the workspace's, the script starts anew without one. Where the script does
-// not want the reply of such a command, it is one of the writes: should it fail in the end, the
-// script also starts anew.
+// That is not guaranteed for commands on keys that may expire soon or for nondeterministic commands, and large values
+// are not copied. Such commands run on the shards, after any pending writes to the same keys. If the shards' replies to
+// those writes differ from the workspace's, the script restarts without a workspace. If the script ignores the reply of
+// such a command, the command is postponed along with the writes. If it then fails, the script also restarts.
 type workspace struct {
 	engine    *engine.Engine
 	journal   keyspace.Journal
-	keys      keyNames // that it has, unless they are
-	shardOnly keyNames // only at their shards
+	keys      keyNames // the keys that were loaded; shardOnly takes precedence
+	shardOnly keyNames // keys that must be accessed on their shards
 	pendingWrites
-	executing bool // a command runs, or has panicked
+	executing bool // A command is running or has panicked.
 	request   engine.Request
 }
 
-// pending is what a script has done on its workspace and not yet at the shards.
+// pendingWrites holds what a script has done in its workspace but not yet on the shards.
 type pendingWrites struct {
-	baseJournalLen int          // length of the journal before
-	baseChanges    uint64       // changes that the engine had counted then
-	steps          []Step       // the script's writes, with copies of their words
-	postponed      int          // how many of these have not run yet: those with Unheard
-	size           int          // bytes of their words
-	replies        reply.Writer // to those that have run
-	ends           []int        // of each reply
-	mixedProtocols bool         // the replies are of both versions of the protocol
+	baseJournalLen int          // the journal's length before the first pending write
+	baseChanges    uint64       // the engine's change count at that time
+	steps          []Step       // the script's writes, with copies of their arguments
+	postponed      int          // how many of them have ReplyUnused set and have not run yet
+	size           int          // the total size of their arguments
+	replies        reply.Writer // the replies of those that have run
+	ends           []int        // the end offset of each reply
+	mixedProtocols bool         // The replies are in both RESP2 and RESP3.
 }
 
-// keyNames is a set of keys.
+// keyNames is a set of key names.
 type keyNames struct {
 	list  [][]byte
-	index map[string]struct{} // of list, if there are many
+	index map[string]struct{} // built only when list is long
 }
 
 const (
-	// maxWorkspaceKeys is how many declared keys a workspace has at most, maxWorkspaceCopies how
-	// many keys, and MaxWorkspaceValue about how many bytes each.
+	// maxDeclaredKeys is the most declared keys that are loaded up front, and maxWorkspaceKeys is the most keys in a
+	// workspace. MaxWorkspaceValue is the approximate size limit of each value, in bytes.
 	maxDeclaredKeys   = 16
 	maxWorkspaceKeys  = 1024
 	MaxWorkspaceValue = 16 << 10
-	// workspaceMargin is the shortest time to live of a key in a workspace, in milliseconds. It is
-	// longer than a saga takes whose coordinator dies.
+	// workspaceMinTTL is the shortest TTL that a key in a workspace may have, in milliseconds. It exceeds the duration
+	// of a saga whose coordinator dies.
 	workspaceMinTTL = 10_000
-	// maxWorkspaceSteps is how many writes may be pending, and MaxWorkspaceBytes how many bytes
-	// of their words: they all travel with one order.
+	// maxWorkspaceSteps and MaxWorkspaceBytes limit the number of pending writes and the size of their arguments,
+	// because all of them are sent in one request.
 	maxWorkspaceSteps = 1024
 	MaxWorkspaceBytes = 64 << 10
-	// keptWorkspaces is how many idle workspaces a node keeps, and keptWorkspaceBytes how much
-	// memory each may have.
+	// maxIdleWorkspaces is how many idle workspaces a node keeps, and maxIdleWorkspaceBytes is the most memory that
+	// each may hold.
 	maxIdleWorkspaces     = 8
 	maxIdleWorkspaceBytes = 4 << 20
 )
 
-// openWorkspace returns an empty workspace. now is in Unix milliseconds.
+// openWorkspace returns an empty workspace. The time now is in Unix milliseconds.
 func (e *Env) openWorkspace(now int64) *workspace {
 	d := e.idleWorkspace()
-	if d != nil && d.engine.KS.Now() > now+workspaceMinTTL/2 { // the clock was set back: keys might expire in it too early
+	// The clock was set back, so keys could expire too early in this workspace.
+	if d != nil && d.engine.KS.Now() > now+workspaceMinTTL/2 {
 		d.engine.KS.Close()
 		d = nil
 	}
@@ -95,7 +94,7 @@ func (e *Env) idleWorkspace() *workspace {
 	}
 }
 
-// closeWorkspace keeps an emptied workspace for the next script, unless a command has panicked in it.
+// closeWorkspace empties a workspace and keeps it for the next script, unless a command has panicked in it.
 func (e *Env) closeWorkspace(d *workspace) {
 	if !d.executing {
 		d.engine.KS.Rollback(&d.journal)
@@ -111,12 +110,12 @@ func (e *Env) closeWorkspace(d *workspace) {
 	d.engine.KS.Close()
 }
 
-// inWorkspace tells whether a command has the same result in a workspace as later at its shard.
+// isWorkspaceSafe reports whether a command has the same result in a workspace as it will later on its shard.
 func isWorkspaceSafe(info *command.Info) bool {
 	return info.KeyPos > 0 && info.Flags&(command.Blocking|command.Nondeterministic) == 0
 }
 
-// add adds a name, whose memory it keeps.
+// add adds a name and retains its memory.
 func (n *keyNames) add(name []byte) {
 	if n.list = append(n.list, name); n.index != nil || len(n.list) > maxDeclaredKeys {
 		if n.index == nil {
@@ -136,10 +135,10 @@ func (n *keyNames) has(name []byte) bool {
 	return slices.ContainsFunc(n.list, func(k []byte) bool { return bytes.Equal(k, name) })
 }
 
-// knows tells whether the workspace has a key, so that commands can run on it.
+// holds reports whether commands on the key can run in the workspace.
 func (d *workspace) holds(name []byte) bool { return d.keys.has(name) && !d.shardOnly.has(name) }
 
-// put copies a key into the workspace. Its time to live counts from t.Now.
+// put copies a key into the workspace. Its TTL counts from t.Now.
 func (d *workspace) put(t *Tx, name, image []byte) {
 	if ttl := generic.ImageExpiry(image); ttl != 0 {
 		generic.SetImageExpiry(image, t.Now+ttl)
@@ -160,24 +159,25 @@ func (d *workspace) step(t *Tx, s *Step, w *reply.Writer) {
 	d.executing = false
 }
 
-// beside tells whether a step is on one key of the script's database, so that it concerns a
-// workspace only if that has the key.
+// isSingleKey reports whether a step uses exactly one key, in the script's database. Such a step affects a workspace
+// only if that holds the key.
 func (s *Step) isSingleKey(t *Tx) bool {
 	return s.Key > 0 && s.Each == nil && s.Wait == nil && t.DB == t.Call.DB
 }
 
-// suits tells whether a step can run in a workspace that has its key.
+// fitsWorkspace reports whether a step can run in a workspace that holds its key.
 func (s *Step) fitsWorkspace(t *Tx) bool {
 	return s.isSingleKey(t) && t.env.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
-		!command.HasAbsoluteTime(s.Cmd.Args, s.Args) // else the key may expire between the workspace's time and the shard's
+		// Otherwise the key could expire between the workspace's time and the shard's.
+		!command.HasAbsoluteTime(s.Cmd.Args, s.Args)
 }
 
-// can tells whether the steps can run in the workspace.
+// canRun reports whether all steps can run in the workspace.
 func (d *workspace) canRun(t *Tx, steps []Step) bool {
 	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !d.holds(s.Args[s.Key]) })
 }
 
-// room tells whether the steps may become pending.
+// hasRoomFor reports whether the steps can be added to the pending writes without exceeding the limits.
 func (p *pendingWrites) hasRoomFor(steps []Step) bool {
 	size := p.size
 	for i := range steps {
@@ -188,13 +188,13 @@ func (p *pendingWrites) hasRoomFor(steps []Step) bool {
 	return len(p.steps)+len(steps) <= maxWorkspaceSteps && size <= MaxWorkspaceBytes
 }
 
-// do runs the steps.
+// do runs steps in the workspace and records the writes as pending.
 func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 	for i := range steps {
 		s := &steps[i]
 		errs := w.Errs
 		if d.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
-			panic(diverged{}) // only the key's node knows whether it has the memory, see engine.Ctx.MayPad
+			panic(diverged{}) // Only the key's primary knows whether it has enough memory. See engine.Ctx.MayPad.
 		}
 		if s.Cmd.Flags&command.ReadOnly == 0 {
 			d.add(s)
@@ -207,7 +207,7 @@ func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 	}
 }
 
-// note makes a step pending.
+// add appends a copy of a step to the pending writes.
 func (p *pendingWrites) add(s *Step) {
 	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key})
 	for _, w := range s.Args {
@@ -215,7 +215,7 @@ func (p *pendingWrites) add(s *Step) {
 	}
 }
 
-// giveUp leaves keys to their shards that steps write there.
+// markShardOnly stops using the workspace for the keys of steps that are about to write on the shards.
 func (d *workspace) markShardOnly(steps []Step) {
 	for i := range steps {
 		if name := steps[i].Args[steps[i].Key]; !d.shardOnly.has(name) {
@@ -224,12 +224,12 @@ func (d *workspace) markShardOnly(steps []Step) {
 	}
 }
 
-// on tells whether a write to the step's key is pending.
+// writesKey reports whether a write to the step's key is pending.
 func (p *pendingWrites) writesKey(s *Step) bool {
 	return slices.ContainsFunc(p.steps, func(w Step) bool { return bytes.Equal(w.Args[w.Key], s.Args[s.Key]) })
 }
 
-// foretold tells whether the shards' replies to the pending writes are as the script had them.
+// matchesReplies reports whether the shards' replies to the pending writes match what the script saw.
 func (p *pendingWrites) matchesReplies(done []Step, out []byte) bool {
 	from := 0
 	for i, to := range p.ends {
@@ -242,7 +242,7 @@ func (p *pendingWrites) matchesReplies(done []Step, out []byte) bool {
 	return true
 }
 
-// changes returns the pending writes, nil if they change nothing.
+// effectiveWrites returns the pending writes, or nil if they change nothing.
 func (d *workspace) effectiveWrites() []Step {
 	if d.postponed == 0 && d.journal.Len() == d.baseJournalLen && d.engine.Changes == d.baseChanges {
 		return nil
@@ -250,7 +250,7 @@ func (d *workspace) effectiveWrites() []Step {
 	return d.steps
 }
 
-// settled is when nothing is pending any more.
+// resetPending clears the pending writes.
 func (d *workspace) resetPending() {
 	d.pendingWrites = pendingWrites{baseJournalLen: d.journal.Len(), baseChanges: d.engine.Changes}
 }

@@ -15,7 +15,7 @@ func workspaceEnv() *Env {
 	return env
 }
 
-// A node keeps few workspaces, and none that a defect has left in the middle of a command.
+// A node keeps a limited number of idle workspaces, and none in which a command has panicked.
 func TestIdleWorkspaces(t *testing.T) {
 	env := workspaceEnv()
 	var open []*workspace
@@ -31,18 +31,18 @@ func TestIdleWorkspaces(t *testing.T) {
 	}
 	for len(env.workspaces) > 0 {
 		if d := <-env.workspaces; d == open[0] {
-			t.Error("one is kept that was left in the middle")
+			t.Error("a workspace that was left in the middle of a command was kept")
 		}
 	}
 }
 
-// A workspace of before the clock was set back is not used any more.
+// A workspace from before the clock was set back is not reused.
 func TestWorkspaceIsDroppedAfterClockSetBack(t *testing.T) {
 	env := workspaceEnv()
 	d := env.openWorkspace(enginetest.StartTime)
 	d.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)
 	env.closeWorkspace(d)
 	if again := env.openWorkspace(enginetest.StartTime); again == d {
-		t.Error("it is used")
+		t.Error("the workspace was reused")
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// misled unwinds a script whose workspace gave other replies than the shards.
+// diverged is the panic value that unwinds a script whose workspace may have given different replies than the shards.
 type diverged struct{}
 
-// fetch opens a workspace with the declared keys of the script, or of all scripts of a group.
+// loadDeclaredKeys opens a workspace with the declared keys of the script, or of all scripts in a batch.
 func (r *run) loadDeclaredKeys() {
 	calls := []Call{r.call}
 	if g := r.call.Batch; g != nil {
@@ -33,7 +33,7 @@ func (r *run) loadDeclaredKeys() {
 	}
 }
 
-// declaredKeys returns the keys that a script declares, none if they are too many for a workspace.
+// declaredKeys returns the keys that a script declares, or nil if there are too many for a workspace.
 func declaredKeys(script *Call) [][]byte {
 	n, ok := num.ParseInt(script.Args[2])
 	if rest := script.Args[3:]; ok && n >= 0 && n <= int64(min(len(rest), maxDeclaredKeys)) {
@@ -42,8 +42,8 @@ func declaredKeys(script *Call) [][]byte {
 	return nil
 }
 
-// bring copies these keys, which the workspace does not have, into it. Those stay apart whose values
-// are large, or soon to expire.
+// loadKeys copies keys that the workspace does not hold yet into it. Keys that are large or expire soon are marked as
+// shard-only instead.
 func (r *run) loadKeys(names [][]byte) {
 	t := &r.tx
 	image := t.Find("~image")
@@ -59,7 +59,7 @@ func (r *run) loadKeys(names [][]byte) {
 	before, changes := d.journal.Len(), d.engine.Changes
 	for i := range steps {
 		switch v, _ := reply.Parse(w.Buf[steps[i].from:steps[i].to]); {
-		case v.Kind == ':': // too large, or soon to expire
+		case v.Kind == ':': // The key is too large or expires soon.
 			d.shardOnly.add(steps[i].Args[1])
 		case v.Null():
 			d.keys.add(steps[i].Args[1])
@@ -70,7 +70,7 @@ func (r *run) loadKeys(names [][]byte) {
 	d.baseJournalLen, d.baseChanges = d.baseJournalLen+d.journal.Len()-before, d.baseChanges+d.engine.Changes-changes
 }
 
-// space returns the script's workspace, an empty one if there was none.
+// ensureWorkspace returns the script's workspace, and opens an empty one if there is none.
 func (r *run) ensureWorkspace() *workspace {
 	if r.workspace == nil {
 		r.workspace = r.tx.env.openWorkspace(r.tx.Now)
@@ -79,7 +79,8 @@ func (r *run) ensureWorkspace() *workspace {
 	return r.workspace
 }
 
-// alone carries out steps of a script without its shards; false: these are needed.
+// tryInWorkspace runs a script's steps in its workspace, or postpones them. It returns false if they must run on the
+// shards.
 func (r *run) tryInWorkspace(t *Tx, steps []Step, w *reply.Writer) bool {
 	if slices.ContainsFunc(steps, func(s Step) bool { return !s.isSingleKey(t) }) {
 		return false
@@ -102,8 +103,8 @@ func (r *run) tryInWorkspace(t *Tx, steps []Step, w *reply.Writer) bool {
 	return true
 }
 
-// postpone leaves a command for later whose reply the script does not want. Whether it is an error
-// turns out at the end.
+// postpone defers a command whose reply the script ignores, and reports whether it could. An error from the command is
+// detected only when it finally runs.
 func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	if len(steps) != 1 || !steps[0].ReplyUnused || steps[0].Cmd.Flags&command.Blocking != 0 {
 		return false
@@ -127,8 +128,8 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	return true
 }
 
-// more copies the keys of the steps into the workspace, and others that the script probably uses next; false:
-// that does not help.
+// loadStepKeys loads the steps' keys into the workspace, along with others that the script will probably use next. It
+// returns false if that would not help.
 func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	var names [][]byte
 	for i := range steps {
@@ -153,7 +154,7 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	return true
 }
 
-// direct makes the shards carry out steps, after what is pending on the same keys.
+// runAtShards runs steps on their shards, after any pending writes to the same keys.
 func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 	d := r.workspace
 	switch {
@@ -175,7 +176,7 @@ func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 	r.await()
 }
 
-// settle makes the shards carry out what is pending.
+// flush runs the pending writes on the shards.
 func (r *run) flush() {
 	d := r.workspace
 	if d.effectiveWrites() != nil {
@@ -187,11 +188,11 @@ func (r *run) flush() {
 	d.resetPending()
 }
 
-// settleFor makes the shards carry out what is pending, and then steps, whose replies go to w.
+// flushWith runs the pending writes on the shards, followed by steps, whose replies go to w.
 func (r *run) flushWith(steps []Step, w *reply.Writer) {
 	d := r.workspace
 	if d.mixedProtocols || len(d.replies.Buf) > 0 && d.replies.Proto != w.Proto {
-		panic(diverged{}) // there are replies of both versions of the protocol
+		panic(diverged{}) // One round cannot reproduce replies in both RESP versions.
 	}
 	n, all := len(d.steps), slices.Concat(d.steps, steps)
 	out := reply.Writer{Proto: w.Proto}
@@ -209,7 +210,7 @@ func (r *run) flushWith(steps []Step, w *reply.Writer) {
 	d.resetPending()
 }
 
-// leave settles and ends the workspace.
+// flushAndEndWorkspace runs the pending writes on the shards and closes the workspace.
 func (r *run) flushAndEndWorkspace() {
 	r.flush()
 	r.endWorkspace()
@@ -222,8 +223,9 @@ func (r *run) endWorkspace() {
 	}
 }
 
-// last leaves what is pending at the end for the order to prepare. Each step must succeed or fail there as the script
-// saw it do. A postponed step has no reply yet, and the script went on as if it had succeeded.
+// deferPendingWrites leaves the writes that are still pending at the end of the script for the prepare request. Each
+// step must succeed or fail there just as the script saw it. A postponed step has no reply yet, and the script
+// continued as if it had succeeded.
 func (r *run) deferPendingWrites() {
 	d := r.workspace
 	if d == nil {

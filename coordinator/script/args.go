@@ -2,8 +2,7 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// The check functions read argument n of the running function and raise Lua's
-// errors for a wrong one.
+// The check methods read argument n of the running function and raise Lua's standard error if it is invalid.
 
 func (m *vm) checkTable(L *lua.LState, n int) *lua.LTable {
 	t, ok := L.Get(n).(*lua.LTable)

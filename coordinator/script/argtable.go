@@ -6,18 +6,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// keptWords is how many elements KEYS and ARGV keep room for between runs: more
-// than most scripts have.
+// retainedArgs is the capacity that KEYS and ARGV keep between runs. It is more than most scripts need.
 const retainedArgs = 8
 
-// words is KEYS or ARGV. The table is one and the same in all runs of an
-// interpreter, and so is the memory of its first values, as no script can keep
-// them; what a script has done to the table is undone by making it anew in place.
+// argTable is the table KEYS or ARGV. All runs of an interpreter use the same table and the same memory for its first
+// values, which is safe because no script can retain them. A script's changes to the table are undone by rebuilding it
+// in place.
 type argTable struct {
 	table  lua.LTable
-	blank  lua.LTable // the table when empty, with its room
+	blank  lua.LTable // the empty table, with its preallocated capacity
 	texts  [retainedArgs]lua.LString
-	values [retainedArgs]lua.LValue // texts, without the copies that a conversion makes
+	values [retainedArgs]lua.LValue // texts as Lua values, which avoids allocating on each conversion
 }
 
 func newArgTable(L *lua.LState) *argTable {
@@ -29,15 +28,15 @@ func newArgTable(L *lua.LState) *argTable {
 	return w
 }
 
-// valueAt is *s as a value that has no memory of its own.
+// valueAt returns a Lua value that aliases *s instead of copying it.
 func valueAt(s *lua.LString) lua.LValue {
 	v := lua.LValue(*s)
-	parts := (*[2]unsafe.Pointer)(unsafe.Pointer(&v)) // an interface's: type, data
+	parts := (*[2]unsafe.Pointer)(unsafe.Pointer(&v)) // An interface is a type and a pointer to data.
 	parts[1] = unsafe.Pointer(s)
 	return v
 }
 
-// fill makes the empty table one of items. Its strings are the items' own memory.
+// fill fills the empty table with items. Its strings alias the memory of the items.
 func (w *argTable) fill(L *lua.LState, items [][]byte) {
 	if len(items) > retainedArgs {
 		w.table = *L.CreateTable(len(items), 0)
@@ -52,8 +51,8 @@ func (w *argTable) fill(L *lua.LState, items [][]byte) {
 	}
 }
 
-// clear empties the table, which had as many items at first, and lets go of all
-// that was in its room.
+// clear empties a table that was filled with the given number of items, and releases everything that its retained
+// capacity refers to.
 func (w *argTable) clear(filled int) {
 	used := min(max(filled, w.table.MaxN()), retainedArgs)
 	w.table = w.blank

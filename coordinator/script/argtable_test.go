@@ -7,8 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// What a script does to KEYS and ARGV is gone in the next run, which has the
-// same interpreter.
+// A script's changes to KEYS and ARGV are not visible to the next run on the same interpreter.
 func TestArgTablesAreReset(t *testing.T) {
 	e := New(Options{Idle: 1})
 	const look = `

@@ -13,11 +13,11 @@ import (
 
 // Limits of a node's script cache. The size of a script is the length of its text plus entryOverhead.
 const (
-	// MaxEvalScripts and MaxEvalBytes bound the scripts that only EVAL has sent. As in Redis 7.4, the least recently
-	// used one is evicted to make room.
+	// MaxEvalScripts and MaxEvalBytes bound the scripts that were sent only with EVAL. As in Redis 7.4, the least
+	// recently used one is evicted to make room.
 	MaxEvalScripts = 500
 	MaxEvalBytes   = 16 << 20
-	// MaxLoadedBytes bounds the scripts of SCRIPT LOAD, which are never evicted.
+	// MaxLoadedBytes bounds the scripts from SCRIPT LOAD, which are never evicted.
 	MaxLoadedBytes = 32 << 20
 	// MaxCodeBytes bounds the compiled code of all cached scripts. Code beyond it is dropped, and compiled again when
 	// it is needed.
@@ -27,14 +27,14 @@ const (
 )
 
 var errCacheFull = reply.Error(fmt.Sprintf(
-	"ERR Loaded scripts may take %d MiB together. Use SCRIPT FLUSH to remove them, or pass changing values as arguments",
+	"ERR Loaded scripts are limited to %d MiB in total. Use SCRIPT FLUSH to remove them, or pass changing values as arguments",
 	MaxLoadedBytes>>20))
 
 // entry is a cached script.
 type entry struct {
 	sha, body string
 	flags     Flags
-	loaded    bool                     // it is never evicted; guarded by Cache.mu
+	loaded    bool                     // from SCRIPT LOAD and never evicted; guarded by Cache.mu
 	used      atomic.Uint64            // Cache.clock at its last use
 	code      atomic.Pointer[compiled] // nil until it first runs on this node; written under Cache.mu
 }
@@ -51,8 +51,8 @@ func (s *entry) compiledCode() *compiled {
 
 // Cache holds the scripts that a node knows. It is safe for concurrent use, and its zero value is empty.
 type Cache struct {
-	// last is the script that was found last, which is usually also the next one. It is only written under mu, so a
-	// script that has been removed cannot come back.
+	// last is the most recently found script, which is usually also the next one requested. It is only written under
+	// mu, so a script that has been removed cannot come back.
 	last atomic.Pointer[entry]
 
 	// compiling is held from a miss on a long script until its code is cached, so that concurrent requests for the
@@ -61,8 +61,8 @@ type Cache struct {
 
 	mu        sync.RWMutex
 	bySHA     map[string]*entry
-	byBody    map[string]*entry // EVAL looks here, because hashing for a map is cheaper than SHA1
-	evictable []*entry          // in the order of their arrival
+	byBody    map[string]*entry // used by EVAL, because a map hash is cheaper than SHA1
+	evictable []*entry          // in insertion order
 	// clock advances when a script is added, which is the only time that the order of use matters. A lookup therefore
 	// rarely has to write to its entry.
 	clock                             uint64
@@ -74,8 +74,8 @@ type Cache struct {
 // CacheStats describes a Cache.
 type CacheStats struct {
 	Scripts int
-	Bytes   int   // of their text and compiled code
-	Evicted int64 // scripts since the start or ResetStats
+	Bytes   int   // the size of their text and compiled code
+	Evicted int64 // scripts evicted since startup or ResetStats
 }
 
 // Stats returns the current statistics.
@@ -92,8 +92,8 @@ func (c *Cache) ResetStats() {
 	c.evicted = 0
 }
 
-// Load compiles a script unless it is known, keeps it until the next Flush, and returns its SHA1. It must not be called
-// on an event loop if CompilesSlowly is true. The error is a reply.Error.
+// Load compiles a script unless it is cached, keeps it until the next Flush, and returns its SHA1. It must not be
+// called on an event loop if CompilesSlowly is true. The error is a reply.Error.
 func (c *Cache) Load(body []byte) (sha string, err error) {
 	var code *compiled
 	s := c.findBody(body)
@@ -115,9 +115,9 @@ func (c *Cache) CompilesSlowly(body []byte) bool {
 	return len(body) > maxInlineCompile && c.findBody(body) == nil
 }
 
-// Share adds a script that another node has accepted, without compiling it. A loaded script is never evicted.
-// generation is the result of Generation before the script was requested: if the cache has been flushed since then,
-// the script is not added. Share reports whether the cache has the script.
+// AddFromPeer adds a script that another node has accepted, without compiling it. A loaded script is never evicted. The
+// argument generation is the result of Generation before the script was requested: if the cache has been flushed since
+// then, the script is not added. AddFromPeer reports whether the cache holds the script.
 func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 	s := c.findBody(body)
 	if s == nil {
@@ -131,18 +131,18 @@ func (c *Cache) AddFromPeer(body []byte, generation uint64, loaded bool) bool {
 	if c.flushes != generation {
 		return false
 	}
-	// If there is no room among the loaded scripts, the script can be fetched again after its eviction.
+	// If the loaded scripts are at their limit, add it as evictable. It can be fetched again after eviction.
 	return c.add(s, nil, loaded) == nil || c.add(s, nil, false) == nil
 }
 
-// Generation returns how often the cache has been flushed.
+// Generation returns the number of times that the cache has been flushed.
 func (c *Cache) Generation() uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.flushes
 }
 
-// Flush empties the cache. Running scripts are not disturbed.
+// Flush empties the cache. Running scripts are not affected.
 func (c *Cache) Flush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,7 +252,7 @@ func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
 			c.bySHA, c.byBody = map[string]*entry{}, map[string]*entry{}
 		}
 		c.bySHA[s.sha], c.byBody[s.body] = s, s
-		// Scripts that are used from now on count as more recent than this one.
+		// Any script that is used after this point counts as more recent than the new entry.
 		s.used.Store(c.clock + 1)
 		c.clock += 2
 		c.last.Store(nil)
@@ -261,7 +261,7 @@ func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
 	return nil
 }
 
-// unlist removes an entry from the evictable ones.
+// removeEvictable removes entry i from the evictable list.
 func (c *Cache) removeEvictable(i int) {
 	c.evalBytes -= c.evictable[i].size()
 	c.evictable = slices.Delete(c.evictable, i, i+1)
@@ -283,7 +283,7 @@ func (c *Cache) evict() {
 	c.evicted++
 }
 
-// keepCode attaches code to an entry that is in the cache. The caller holds mu.
+// attachCode attaches compiled code to an entry that is in the cache. The caller holds mu.
 func (c *Cache) attachCode(s *entry, code *compiled) {
 	if code == nil || s.code.Load() != nil {
 		return

@@ -11,16 +11,15 @@ const (
 	errArgumentType = "ERR Lua redis lib command arguments must be strings or integers"
 )
 
-// errorTable is how a script sees a Redis error.
+// errorTable returns the Lua table that represents a Redis error.
 func (m *vm) errorTable(text string) *lua.LTable {
 	t := m.L.CreateTable(0, 1)
 	t.RawSetString("err", lua.LString(text))
 	return t
 }
 
-// arguments collects the running function's arguments as a command's words.
-// They alias the script's strings and a buffer of the interpreter. The message
-// is empty if all is well.
+// arguments converts the running function's arguments to command arguments, which alias the script's strings and a
+// buffer of the interpreter. It returns an error message if they are invalid.
 func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
 	n := L.GetTop()
 	if n == 0 {
@@ -64,7 +63,7 @@ func (m *vm) redisPcall(L *lua.LState) int {
 	return 1
 }
 
-// redisDo is redis.call where the result is not wanted.
+// redisCallDiscard implements a redis.call whose result the script ignores.
 func (m *vm) redisCallDiscard(L *lua.LState) int {
 	if message := m.send(L, false); message != "" {
 		m.raise(L, m.errorTable(message))
@@ -75,7 +74,7 @@ func (m *vm) redisCallDiscard(L *lua.LState) int {
 	return 0
 }
 
-// redisReply is redis.call where the result becomes the script's.
+// redisCallReturn implements a redis.call whose result the script returns directly.
 func (m *vm) redisCallReturn(L *lua.LState) int {
 	if message := m.send(L, true); message != "" {
 		m.raise(L, m.errorTable(message))
@@ -92,10 +91,10 @@ func (m *vm) redisCallReturn(L *lua.LState) int {
 	return 1
 }
 
-// exactInt bounds the integers that a Lua number has exactly.
+// maxExactInt bounds the integers that a Lua number represents exactly.
 const maxExactInt = 1 << 53
 
-// survives tells that a reply is the same after a conversion to a value and back.
+// roundTrips reports whether a reply is unchanged by conversion to a Lua value and back.
 func roundTrips(b []byte) bool {
 	p := parser{buf: b}
 	line, ok := p.line()
@@ -115,7 +114,7 @@ func roundTrips(b []byte) bool {
 	return false
 }
 
-// command runs one command; failed tells that v is an error table.
+// command runs one command and returns its result. If failed is true, v is an error table.
 func (m *vm) command(L *lua.LState) (v lua.LValue, failed bool) {
 	if message := m.send(L, true); message != "" {
 		return m.errorTable(message), true
@@ -124,8 +123,7 @@ func (m *vm) command(L *lua.LState) (v lua.LValue, failed bool) {
 	return v, m.callReply.Buf[0] == '-'
 }
 
-// send runs the command that the running function's arguments are. The message
-// is empty if they are one.
+// send runs the command given by the running function's arguments. It returns an error message if they are invalid.
 func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
 	args, message := m.arguments(L)
 	if message != "" {
@@ -141,7 +139,7 @@ func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
 	return ""
 }
 
-// receive turns the reply of the command that was sent into a value.
+// receive converts the reply of the last command to a Lua value.
 func (m *vm) receive(L *lua.LState) lua.LValue {
 	p := parser{m: m, buf: m.callReply.Buf}
 	v, ok := p.value(0)
@@ -153,8 +151,8 @@ func (m *vm) receive(L *lua.LState) lua.LValue {
 	return v
 }
 
-// call passes one command to the Caller and turns its Abort into the end of
-// the run, because the interpreter would swallow the panic.
+// call passes one command to the Caller. It converts an Abort panic into the termination of the run, because the
+// interpreter would swallow the panic.
 func (m *vm) call(args [][]byte, replyUsed bool) {
 	defer func() {
 		switch r := recover().(type) {
@@ -168,8 +166,7 @@ func (m *vm) call(args [][]byte, replyUsed bool) {
 	m.req.Caller.Call(args, &m.callReply, replyUsed)
 }
 
-// redisError is the text of a Redis error as Redis 7 rebuilds it: a message of
-// one word gets the general code before it.
+// redisError normalizes the text of an error as Redis 7 does: a one-word message gets the prefix ERR.
 func redisError(line string) string {
 	code, rest, ok := strings.Cut(line, " ")
 	if !ok {

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// scriptName and libraryName are what positions in messages begin with.
+	// scriptName and libraryName are the chunk names that appear in error messages.
 	scriptName  = "user_script"
 	libraryName = "user_function"
-	// MaxScriptBytes bounds the text of a script, a library or a chunk of loadstring.
+	// MaxScriptBytes bounds the source text of a script, a library or a loadstring chunk.
 	MaxScriptBytes = 12 << 20
-	// maxTokens bounds the tokens of such a text. The time and the memory that compiling takes are proportional to
-	// them: at this limit, about a second and 100 MB.
+	// maxTokens bounds the number of tokens in such a text. Compilation time and memory are proportional to it, and
+	// reach about a second and 100 MB at this limit.
 	maxTokens = 500_000
 	// maxDebuggedTokens is maxTokens for the debugger, which adds a call with all local variables to every statement.
 	maxDebuggedTokens = 30_000
@@ -32,17 +32,17 @@ const (
 // compilations does not add up. An event loop never waits for it.
 var largeCompilation sync.Mutex
 
-// chunkKind tells what the compiler may assume of a chunk.
+// chunkKind determines what the compiler may assume about a chunk.
 type chunkKind uint8
 
 const (
-	anyChunk     chunkKind = iota // nothing: it looks up each global
-	libraryChunk                  // it has the globals of functions
-	scriptChunk                   // it has those of scripts, and what it returns is the reply
-	debugChunk                    // it has those of scripts, and tells the debugger of each statement
+	anyChunk     chunkKind = iota // No assumptions, so every global is looked up.
+	libraryChunk                  // The chunk has the globals of functions.
+	scriptChunk                   // The chunk has the globals of scripts, and its result is the reply.
+	debugChunk                    // The chunk has the globals of scripts, and calls the debugger before each statement.
 )
 
-// syntaxError is a compiler's complaint, "chunk:line: text".
+// syntaxError is a compile error of the form "chunk:line: text".
 type syntaxError string
 
 func (e syntaxError) Error() string { return string(e) }
@@ -108,7 +108,7 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	return &compiled{proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size()}, nil
 }
 
-// parseError is for the little of Lua 5.1 that gopher-lua does not take, such as "goto" as a name.
+// parseError converts an error for the few Lua 5.1 constructs that gopher-lua rejects, such as "goto" as an identifier.
 func parseError(err error, name string) error {
 	var pe *parse.Error
 	if !errors.As(err, &pe) {
@@ -124,7 +124,7 @@ func parseError(err error, name string) error {
 	return syntaxError(fmt.Sprintf("%s:%d: syntax error near '%s'", name, line, near))
 }
 
-// oneLine keeps a message on the one line that a RESP error has.
+// oneLine removes line breaks from a message, because a RESP error must be a single line.
 func oneLine(s string) string {
 	s = strings.Trim(s, "\r\n")
 	if !strings.ContainsAny(s, "\r\n") {

@@ -58,12 +58,12 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 		"local t = {[1e5] = 1} local u = {} for i = 1, 1000 do u[i] = t end cmsgpack.pack(u)",
 	} {
 		if !runOnLoop(e, Request{Body: []byte(body)}) {
-			t.Errorf("%s ran to its end on the event loop", body)
+			t.Errorf("%s ran to completion on the event loop", body)
 		}
 	}
 }
 
-// overdue is a Caller whose time on the event loop is always over.
+// overdue is a Caller whose time on the event loop has always run out.
 type overdue struct{ noop }
 
 func (overdue) Overdue() bool { return true }
@@ -125,7 +125,7 @@ func TestLargeFunctions(t *testing.T) {
 	}
 }
 
-// The cache's own figure must be close to what the heap really holds.
+// The cache's own estimate must be close to its actual heap usage.
 func TestCacheCountsItsMemory(t *testing.T) {
 	heap := func() int {
 		var stats runtime.MemStats
@@ -142,7 +142,7 @@ func TestCacheCountsItsMemory(t *testing.T) {
 	}
 	actual, counted := (heap()-before)/scripts, e.Stats().Bytes/scripts
 	if actual > 2500 || actual > counted*3/2 {
-		t.Errorf("a script takes %d bytes, and %d are counted", actual, counted)
+		t.Errorf("a script takes %d bytes, but only %d are counted", actual, counted)
 	}
 }
 

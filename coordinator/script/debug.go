@@ -9,38 +9,40 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Console is the user of the debugger. It speaks the protocol of Redis's LDB, as redis-cli --ldb does.
+// Console is the debugger's interface to its user. It speaks Redis's LDB protocol, which redis-cli --ldb uses.
 type Console interface {
-	// Prompt shows lines, and returns the words of the user's next command. It may panic with an Abort.
+	// Prompt shows lines to the user and returns the user's next command, split into arguments. It may panic with an
+	// Abort.
 	Prompt(lines []string) (command []string)
 }
 
-// maxUnseen is after how many statements the debugger stops a script by itself: some seconds.
+// maxStatementsPerStop is the number of statements, a few seconds' worth, after which the debugger stops a script on
+// its own.
 const maxStatementsPerStop = 5_000_000
 
-// debugger is one session of debugging. It is the script's Caller too.
+// debugger is one debugging session. It also acts as the script's Caller.
 type debugger struct {
 	*Log
 	m              *vm
-	req            *Request // as the user gave it
+	req            *Request // the original request
 	console        Console
 	source         []string
-	breaks         []int   // lines
-	frames         []frame // by depth in the stack, as of the statement that each is at
-	step           bool    // it stops at the next line, and shows calls of commands until then
-	breakRequested bool    // redis.breakpoint was called
+	breaks         []int   // line numbers
+	frames         []frame // by stack depth, each as of its current statement
+	step           bool    // Stop at the next line, and show command calls until then.
+	breakRequested bool    // The script has called redis.breakpoint.
 	sinceStop      int     // statements since the last stop
 }
 
-// frame is a running function.
+// frame is the debugger's view of a running function.
 type frame struct {
 	name       string
-	line, stop int          // see rewriter.stop; 0: it is no function of the script
-	locals     []lua.LValue // names and values in turn
+	line, stop int          // see rewriter.stop; 0 if the function is not part of the script
+	locals     []lua.LValue // alternating names and values
 }
 
-// Debug is Run for a request with a Body, with stops at which the console is asked what to do. The first one is at the
-// first line. What is left to show at the end is in log, where the Caller may note something, too.
+// Debug is like Run for a request with a Body, but stops at the first line and at later breakpoints to prompt the
+// console. Output that has not been shown by the end remains in log, to which the Caller may also add lines.
 func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Writer) error {
 	c, err := compileScript(shaOf(req.Body), string(req.Body), debugChunk)
 	if err != nil {
@@ -79,16 +81,16 @@ func (d *debugger) CheckACL(args [][]byte) (known, allowed bool) {
 	return false, false
 }
 
-// debuggerOf returns the debugger of the present run, nil if it has none.
+// activeDebugger returns the debugger of the current run, or nil if there is none.
 func (m *vm) activeDebugger() *debugger {
 	d, _ := m.req.Caller.(*debugger)
 	return d
 }
 
-// here returns the frame of the statement that runs next.
+// currentFrame returns the frame of the statement that runs next.
 func (d *debugger) currentFrame() *frame { return &d.frames[len(d.frames)-1] }
 
-// statement is called before each statement, with the arguments that rewriter.stop gives it.
+// statement is called before each statement, with the arguments that rewriter.stop generated.
 func (d *debugger) statement(L *lua.LState) {
 	at, _ := positionAt(L, 1)
 	before := d.enter(L, at.line)
@@ -118,7 +120,7 @@ func (d *debugger) statement(L *lua.LState) {
 	}
 }
 
-// enter notes where the script is, and returns where its function was before.
+// enter records the script's position and returns the previous state of the current frame.
 func (d *debugger) enter(L *lua.LState, line int) (before frame) {
 	depth := max(len(d.frames), 1)
 	for depth > 1 && !hasLevel(L, depth) {
@@ -137,7 +139,7 @@ func (d *debugger) enter(L *lua.LState, line int) (before frame) {
 		f.locals = append(f.locals, L.Get(i))
 	}
 	if info, ok := L.GetStack(1); ok {
-		_, _ = L.GetInfo("n", info, lua.LNil) // it fails only for other letters
+		_, _ = L.GetInfo("n", info, lua.LNil) // GetInfo fails only for invalid options.
 		f.name = info.Name
 	}
 	return before
@@ -148,7 +150,7 @@ func hasLevel(L *lua.LState, level int) bool {
 	return ok
 }
 
-// converse carries out the user's commands until the script is to go on, or to be aborted.
+// promptLoop executes the user's commands until one of them resumes or aborts the script.
 func (d *debugger) promptLoop() (aborted bool) {
 	defer func() {
 		switch r := recover().(type) {
@@ -174,7 +176,7 @@ func (d *debugger) promptLoop() (aborted bool) {
 	}
 }
 
-// debugFunctions returns redis.breakpoint and redis.debug, which do nothing unless the script is debugged.
+// debugFunctions returns redis.breakpoint and redis.debug, which do nothing unless the script is being debugged.
 func (m *vm) debugFunctions() (breakpoint, debug lua.LGFunction) {
 	breakpoint = func(L *lua.LState) int {
 		d := m.activeDebugger()

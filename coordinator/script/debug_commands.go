@@ -12,34 +12,34 @@ import (
 
 const (
 	maxBreakpoints = 64
-	// listAround is how many lines are listed before and after one, unless the user says so.
+	// listAround is the default number of context lines for the list command.
 	listAround = 5
-	// evalName is what positions in the code of the command eval begin with.
+	// evalName is the chunk name of code that the eval command runs.
 	evalName = "ldb_eval"
 )
 
 var debugHelp = []string{
 	"Redis Lua debugger help:",
-	"[h]elp               This text.",
-	"[s]tep, [n]ext       Go on to the next line.",
-	"[c]ontinue           Go on to the next breakpoint.",
-	"[l]ist [line] [ctx]  Show ctx lines around a line; 0 is the present one.",
+	"[h]elp               Show this help.",
+	"[s]tep, [n]ext       Run to the next line.",
+	"[c]ontinue           Run to the next breakpoint.",
+	"[l]ist [line] [ctx]  Show ctx lines around a line; 0 is the current line.",
 	"[w]hole              Show all lines.",
-	"[p]rint [var]        Show a local variable, KEYS or ARGV; or all locals.",
+	"[p]rint [var]        Show a local variable, KEYS or ARGV (default: all locals).",
 	"[b]reak              Show the breakpoints.",
-	"[b]reak <line>       Set a breakpoint. -<line> removes it, and 0 all of them.",
-	"[t]race              Show the functions that have led here.",
-	"[e]val <code>        Run Lua code, which does not see the local variables.",
+	"[b]reak <line>       Set a breakpoint. -<line> removes it, and 0 removes all.",
+	"[t]race              Show the call stack.",
+	"[e]val <code>        Run Lua code, without access to local variables.",
 	"[r]edis <cmd>        Run a command, as the script would.",
-	"[m]axlen [len]       Show only so much of replies and values; 0: all.",
+	"[m]axlen [len]       Truncate replies and values to len bytes; 0 disables this.",
 	"[a]bort              End the script with an error.",
 	"",
 	"A script can call:",
-	"redis.debug(...)     Show these values.",
+	"redis.debug(...)     Print values to the debugger.",
 	"redis.breakpoint()   Stop at the next statement.",
 }
 
-// command carries out one of the user's commands after which the script stays where it is.
+// command executes a debugger command that does not resume the script.
 func (d *debugger) command(name string, args []string) {
 	is := func(whole string) bool { return name == whole || name == whole[:1] }
 	switch {
@@ -70,7 +70,7 @@ func (d *debugger) command(name string, args []string) {
 	}
 }
 
-// number returns an argument as a number, 0 if it is none, and otherwise if it is not there.
+// intArg returns argument i as an integer. It returns 0 if the argument is not a number, and fallback if it is missing.
 func intArg(args []string, i, fallback int) int {
 	if i >= len(args) {
 		return fallback
@@ -105,7 +105,8 @@ func (d *debugger) trace() {
 		if f.stop == 0 {
 			continue
 		}
-		if f.name == "" || f.name == "main chunk" || f.name[0] == '<' { // the interpreter's words for what has no name
+		// The interpreter uses these names for anonymous functions.
+		if f.name == "" || f.name == "main chunk" || f.name[0] == '<' {
 			f.name = "top level"
 		}
 		d.Add(word + " " + f.name + ":")
@@ -131,7 +132,8 @@ func (d *debugger) print(args []string) {
 	}
 }
 
-// variable returns the value of a local of the innermost function that has one of this name, or of KEYS or ARGV; else nil.
+// variable returns the value of the innermost local with the given name, or of KEYS or ARGV. It returns nil if there is
+// none.
 func (d *debugger) variable(name string) lua.LValue {
 	for _, f := range slices.Backward(d.frames) {
 		for v := range slices.Chunk(f.locals, 2) {
@@ -191,7 +193,7 @@ func (d *debugger) redis(args []string) {
 	d.step = false
 }
 
-// eval runs an expression or statements in an interpreter of their own, with the script's keys and arguments.
+// eval runs an expression or statements in a separate interpreter, with the script's keys and arguments.
 func (d *debugger) eval(code string) {
 	c, err := compileChunk("return "+code, evalName, anyChunk)
 	if err != nil {

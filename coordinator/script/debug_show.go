@@ -12,38 +12,39 @@ import (
 )
 
 const (
-	// usualMaxLen is how many bytes of a value or reply the debugger shows, and leastMaxLen the least that can be asked for.
+	// defaultMaxLen is how many bytes of a value or reply the debugger shows by default, and minMaxLen is the lowest
+	// limit that can be set.
 	defaultMaxLen = 256
 	minMaxLen     = 60
-	// maxLog is about how many bytes it shows from one prompt to the next, and of one value.
+	// maxLog is the approximate limit, in bytes, on the output between two prompts and on a single value.
 	maxLog = 16 << 20
-	// maxShownDepth is how deep it looks into tables, and maxShownWords how many words of a command it shows.
+	// maxShownDepth limits the depth of the tables that are shown, and maxShownArgs the number of command arguments.
 	maxShownDepth = 10
 	maxShownArgs  = 10
 )
 
-// Log has the lines that the debugger shows next.
+// Log buffers the debugger's output until the next prompt.
 type Log struct {
 	lines  []string
 	bytes  int
-	maxLen int  // 0: as usual, -1: values are not trimmed
-	hinted bool // the user knows of maxlen
+	maxLen int  // 0 means defaultMaxLen, and -1 means no limit
+	hinted bool // The user has been told about maxlen.
 }
 
-// Add adds lines.
+// Add appends lines. Output beyond maxLog is dropped.
 func (l *Log) Add(lines ...string) {
 	for _, line := range lines {
 		if l.bytes > maxLog {
 			return
 		}
 		if l.bytes += len(line) + 1; l.bytes > maxLog {
-			line = "<hint> There is too much to show: the rest is left out."
+			line = "<hint> The output is too long and was truncated."
 		}
 		l.lines = append(l.lines, strings.NewReplacer("\r", " ", "\n", " ").Replace(line))
 	}
 }
 
-// Take returns the lines, none of which has a line end, and forgets them.
+// Drain returns the buffered lines, which contain no line breaks, and empties the log.
 func (l *Log) Drain() (lines []string) {
 	lines, l.lines, l.bytes = l.lines, nil, 0
 	return lines
@@ -87,7 +88,7 @@ func showCall(args [][]byte) string {
 	return string(text)
 }
 
-// showReply appends the first reply in b as the debugger shows it, and returns the rest of b.
+// showReply appends the first reply in b in the debugger's format, and returns the rest of b.
 func showReply(text, b []byte) (shown, rest []byte) {
 	v, rest := reply.Parse(b)
 	switch {
@@ -122,7 +123,7 @@ func showReply(text, b []byte) (shown, rest []byte) {
 	return append(text, brackets[1]...), rest
 }
 
-// showValue appends a value as the debugger shows it.
+// showValue appends a Lua value in the debugger's format.
 func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
 	if depth == maxShownDepth {
 		return append(text, "<max recursion level reached! Nested table?>"...)

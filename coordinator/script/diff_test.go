@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// TestAgainstRedis runs every script of testdata/*.lua, which "---" lines
-// separate, on a redis-server and here, and compares the replies to the byte.
+// TestAgainstRedis runs every script in testdata/*.lua on both a redis-server and this package, and compares the
+// replies byte for byte. The scripts in a file are separated by "---" lines.
 func TestAgainstRedis(t *testing.T) {
 	s := startRedis(t)
 	e := New(Options{})
@@ -61,7 +61,7 @@ func compare(t *testing.T, s *server, e *Engine, name, body string) {
 	}
 }
 
-// TestGlobals compares what scripts can see, by name and type.
+// TestGlobals compares the names and types of the globals with those in Redis.
 func TestGlobals(t *testing.T) {
 	s := startRedis(t)
 	body := `local out={}
@@ -84,7 +84,7 @@ func TestGlobals(t *testing.T) {
 	}
 }
 
-// TestSyntaxErrors damages a script at random, and compares what SCRIPT LOAD says.
+// TestSyntaxErrors corrupts a script at random and compares the replies of SCRIPT LOAD with those of Redis.
 func TestSyntaxErrors(t *testing.T) {
 	whole := strings.Split("local a , b = 1.5e+3 , 0xF \n function a . b : c ( x , ... ) return ... , - x ^ 2 end ; --[=[ c ]=] \n "+
 		`for i = 1 , # a do if not i then break elseif b then a [ i ] = 'x\65\n' else f { 1 , k = 2 ; [ 3 ] = nil } end end `+

@@ -1,22 +1,17 @@
-// Package script runs Lua for EVAL and FCALL. An Engine caches compiled scripts and
-// pools interpreters; Run executes one script against a Caller, who executes
-// redis.call, and appends the script's result as one RESP reply.
+// Package script runs Lua for EVAL and FCALL. An Engine caches compiled scripts and pools interpreters. Engine.Run
+// executes one script, passes each redis.call to a Caller, and appends the script's result as one RESP reply.
 //
-// The parser and the virtual machine are gopher-lua's. Between them, a rewriter
-// (rewrite*.go) and a code generator (package codegen) remove its differences
-// from Lua 5.1 and make what a script can grow countable.
-// Libraries, patterns and number formats are our own, so that each
-// has a limit. Globals and libraries are read-only proxies, so a pooled
-// interpreter stays clean between scripts, and compiled code reads the usual ones
-// past the proxies. KEYS and ARGV are made anew in place for each run.
+// The parser and the virtual machine come from gopher-lua. Between them, a rewriter and a code generator (package
+// codegen) remove gopher-lua's differences from Lua 5.1 and make a script's memory growth measurable. The standard
+// libraries, pattern matching and number formatting are implemented here, so that each can enforce limits. Globals and
+// libraries are read-only proxies, which keeps a pooled interpreter clean between scripts. Compiled code bypasses the
+// proxies for the most common names. KEYS and ARGV are rebuilt in place for each run.
 //
-// A Library is code and the names of its functions. An interpreter runs that code when
-// it first needs one of them (host.go).
+// A Library holds source code and the names of its functions. Each interpreter runs that code when it first needs one
+// of the functions.
 //
-// A script that is debugged is compiled with a call before each statement (rewrite_debug.go), in
-// which the debugger may stop (debug*.go).
+// For debugging, a script is compiled with a call before each statement, at which the debugger can stop.
 //
-// A run is bounded by a kill flag, a step budget and a memory limit (meter.go).
-// Ending a run, also by Abort, cannot be caught by the script. The package
-// has no goroutine, clock, file or global randomness.
+// A run is bounded by a kill flag, an instruction budget and a memory limit. A script cannot catch the termination of
+// its run, including by an Abort. The package uses no goroutines, clocks, files or global randomness.
 package script

@@ -6,32 +6,31 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Limits that Options leave at zero.
+// Defaults for Options, and other constants.
 const (
-	// DefaultMemoryLimit is how many bytes one run may hold live.
+	// DefaultMemoryLimit is the most live memory that one run may hold, in bytes.
 	DefaultMemoryLimit = 256 << 20
-	// DefaultStringLimit is the longest string a script can build: Redis's own
-	// bulk limit is twice that, but no run may hold more than its memory limit.
+	// DefaultStringLimit is the longest string that a script can build, in bytes. Redis's bulk limit is twice as large,
+	// but no run may exceed its memory limit.
 	DefaultStringLimit = 256 << 20
-	// DefaultIdle is how many interpreters an Engine keeps for the next run.
+	// DefaultIdle is how many idle interpreters an Engine keeps for reuse.
 	DefaultIdle = 16
 	// SHALength is the length of a SHA1 in hexadecimal.
 	SHALength = 40
 )
 
-// Options configure an Engine. Zero fields take the defaults above.
+// Options configures an Engine. Fields that are zero take their defaults.
 type Options struct {
-	MemoryLimit int    // bytes one run may hold live
-	StringLimit int    // bytes of the longest string
-	MaxSteps    uint64 // Lua instructions one run may execute; 0 is no limit
+	MemoryLimit int    // the most live memory per run, in bytes
+	StringLimit int    // the longest string, in bytes
+	MaxSteps    uint64 // the most Lua instructions per run; 0 means no limit
 	Idle        int    // interpreters kept for reuse
-	// Log receives redis.log; level is one of the four Redis log levels (0
-	// debug to 3 warning). Nil drops the messages. It is called concurrently.
+	// Log receives the messages of redis.log, with a Redis log level from 0 (debug) to 3 (warning). It may be called
+	// concurrently. If it is nil, the messages are dropped.
 	Log func(level int, message string)
 }
 
-// Engine is a script cache and a pool of interpreters. It may be used from many
-// goroutines at once.
+// Engine is a script cache and a pool of interpreters. It is safe for concurrent use.
 type Engine struct {
 	Cache
 	opts      Options
@@ -39,7 +38,7 @@ type Engine struct {
 
 	functions atomic.Pointer[Functions]
 
-	// Scripts and functions have other globals, and so interpreters of their own.
+	// Scripts and functions have different globals, so they use separate interpreters.
 	forScripts, forFunctions pool
 }
 
@@ -70,12 +69,11 @@ func New(opts Options) *Engine {
 	return e
 }
 
-// Recovered counts the panics inside the interpreter that were turned into
-// error replies. Each is a defect.
+// Recovered returns the number of interpreter panics that were turned into error replies. Each one indicates a bug.
 func (e *Engine) Recovered() uint64 { return e.recovered.Load() }
 
-// Flush empties the cache and drops the idle interpreters of scripts, because each refers to the last script that it
-// has run. Running scripts are not disturbed.
+// Flush empties the cache. It also drops the idle script interpreters, because each refers to the last script that it
+// ran. Running scripts are not affected.
 func (e *Engine) Flush() {
 	e.Cache.Flush()
 	for m := e.forScripts.get(); m != nil; m = e.forScripts.get() {

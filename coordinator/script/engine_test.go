@@ -23,7 +23,7 @@ func TestCache(t *testing.T) {
 		t.Errorf("Script = %q, %b, %v", got, flags, ok)
 	}
 	if !e.Exists(strings.ToUpper(sha)) || e.Exists(sha[1:]) || e.Stats().Scripts != 1 {
-		t.Errorf("Exists is wrong, or Len %d", e.Stats().Scripts)
+		t.Errorf("Exists is wrong, or the cache has %d scripts", e.Stats().Scripts)
 	}
 	ask := func() string {
 		var out reply.Writer
@@ -39,7 +39,7 @@ func TestCache(t *testing.T) {
 	if got := ask(); got != "-"+string(reply.ErrNoScript)+"\r\n" {
 		t.Errorf("after Flush: %q", got)
 	}
-	for range 2 { // by text, the second time without compiling
+	for range 2 { // Run by text. The second run needs no compilation.
 		eval(t, e, body, Request{})
 		if !e.Exists(sha) || e.Stats().Scripts != 1 {
 			t.Error("EVAL after Flush left no script in the cache")
@@ -63,11 +63,11 @@ func TestAddFromPeerAfterFlush(t *testing.T) {
 	}
 	asked := e.Generation()
 	if !e.AddFromPeer([]byte("return 1"), asked, false) || !e.Exists(sha) {
-		t.Error("a script of another cache is not taken")
+		t.Error("a script from another node was not added")
 	}
 	e.Flush()
 	if e.AddFromPeer([]byte("return 1"), asked, false) || e.Exists(sha) {
-		t.Error("a script that was asked for before Flush is back")
+		t.Error("a script that was requested before Flush was added after it")
 	}
 
 }
@@ -114,6 +114,6 @@ func TestLogAndLimits(t *testing.T) {
 		t.Errorf("endless loop: %q", got)
 	}
 	if got := eval(t, e, "for i=1,100 do end return 1", Request{}); got != ":1\r\n" {
-		t.Errorf("after it: %q", got)
+		t.Errorf("after the endless loop: %q", got)
 	}
 }

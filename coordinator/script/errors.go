@@ -7,16 +7,15 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// position is where an error was raised: the source as Lua's debug library
-// names it and the line; known is false outside every function.
+// position is the source and line at which an error was raised. The source is named as in Lua's debug library. The
+// field known is false outside any function.
 type position struct {
 	source string
 	line   int
 	known  bool
 }
 
-// where returns the place of the function at a level of the stack: 0 is the
-// running one.
+// positionAt returns the position of the function at a stack level, where 0 is the running function.
 func positionAt(L *lua.LState, level int) (position, bool) {
 	dbg, ok := L.GetStack(level)
 	if !ok {
@@ -32,7 +31,7 @@ func positionAt(L *lua.LState, level int) (position, bool) {
 	return position{source: "@" + dbg.Source, line: dbg.CurrentLine, known: true}, true
 }
 
-// prefix is the "chunk:line: " that error messages begin with.
+// prefix returns the "chunk:line: " prefix of an error message.
 func (p position) prefix() string {
 	if !p.known || p.line <= 0 {
 		return ""
@@ -40,8 +39,8 @@ func (p position) prefix() string {
 	return strings.TrimPrefix(p.source, "@") + ":" + strconv.Itoa(p.line) + ": "
 }
 
-// fail raises an error with a message of our own; level 1 prefixes the place of
-// the function that called the running one, 0 nothing.
+// fail raises an error with a message from this package. Level 1 prefixes the position of the running function's
+// caller, and level 0 adds no prefix.
 func (m *vm) fail(L *lua.LState, level int, message string) {
 	if level > 0 {
 		if p, ok := positionAt(L, level); ok {
@@ -61,8 +60,8 @@ func (m *vm) raise(L *lua.LState, v lua.LValue) {
 	L.Error(v, 0)
 }
 
-// origin is the place that Redis reports for an error raised now: that of the
-// running function, or of its caller if it is not a Lua function.
+// origin returns the position that Redis would report for an error raised now: that of the running function, or that of
+// its caller if it is not a Lua function.
 func (m *vm) origin(L *lua.LState) position {
 	p, ok := positionAt(L, 0)
 	if ok && p.line < 0 {
@@ -71,7 +70,7 @@ func (m *vm) origin(L *lua.LState) position {
 	return p
 }
 
-// argError is the complaint about argument n of the running function.
+// argError raises an error about argument n of the running function.
 func (m *vm) argError(L *lua.LState, n int, message string) {
 	name := "?"
 	if dbg, ok := L.GetStack(0); ok {
@@ -95,7 +94,7 @@ func typeNameAt(L *lua.LState, n int) string {
 	return L.Get(n).Type().String()
 }
 
-// translate turns a message of the interpreter into Lua 5.1's.
+// translate converts an error message from gopher-lua to the wording of Lua 5.1.
 func (m *vm) translate(text string) string {
 	prefix, message := "", text
 	line := 0
@@ -115,8 +114,8 @@ func (m *vm) translate(text string) string {
 	return prefix + toLuaMessage(message, names, line, kind)
 }
 
-// rephrase says a message of the interpreter in Lua 5.1's words. kind is the
-// type of the value it is about, where the message does not tell.
+// toLuaMessage converts a gopher-lua message without its position prefix to the wording of Lua 5.1. The argument kind
+// is the type of the offending value, for messages that do not include it.
 func toLuaMessage(message string, names varNames, line int, kind string) string {
 	if rest, ok := strings.CutPrefix(message, "attempt to index a non-table object("); ok {
 		of, key, _ := strings.Cut(rest, ") with key '")
@@ -158,8 +157,8 @@ func toLuaMessage(message string, names varNames, line int, kind string) string 
 	return message
 }
 
-// culpritKind is the type of the local variable that an error at the running
-// function's current line is about, if the line has only one candidate.
+// culpritKind returns the type of the local variable that caused an error on the running function's current line, or ""
+// unless the line has exactly one candidate.
 func (m *vm) culpritKind(L *lua.LState) string {
 	p, ok := positionAt(L, 0)
 	if !ok || p.source != "@"+m.chunk {
@@ -193,7 +192,7 @@ var fixedMessages = map[string]string{
 	"registry overflow":                    "stack overflow",
 }
 
-// named spells a value in a message: local 'x' (a nil value).
+// describeValue describes a value for an error message, as in "local 'x' (a nil value)".
 func describeValue(name, kind string) string {
 	if name == "" {
 		return "a " + kind + " value"

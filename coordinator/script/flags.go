@@ -7,14 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Flags are what a script declares of itself in a first line such as
-// "#!lua flags=no-writes,allow-oom".
+// Flags are the properties that a script declares in a shebang line such as "#!lua flags=no-writes,allow-oom".
 type Flags uint8
 
-// The flags of Redis 7.0. Compat marks a script without a first line of this
-// kind: it has no declared flags and runs as scripts did before Redis 7.
-// NoCluster and AllowCrossSlotKeys change nothing, as any script may use any keys.
-// The catalog stores these values, so they must not change.
+// The script flags of Redis 7.0. Compat marks a script without a shebang line, which declares no flags and runs as
+// scripts did before Redis 7. NoCluster and AllowCrossSlotKeys have no effect, because any script may use any keys. The
+// catalog stores these values, so they must not change.
 const (
 	NoWrites Flags = 1 << iota
 	AllowOOM
@@ -35,8 +33,8 @@ var flagNames = [...]struct {
 	{"allow-cross-slot-keys", AllowCrossSlotKeys},
 }
 
-// ReadShebang reads the flags of a script's text and returns the rest, which
-// begins with the line break so that line numbers stay the client's.
+// ReadShebang parses the shebang line of a script and returns its flags and the remaining text. That text starts with
+// the line break, so that line numbers match the client's source.
 func ReadShebang(body string) (flags Flags, rest string, err error) {
 	if !strings.HasPrefix(body, "#!") {
 		return Compat, body, nil
@@ -80,7 +78,7 @@ func readFlags(list string) (flags Flags, err error) {
 	return flags, nil
 }
 
-// flagNamed returns the flag with this name, 0 if there is none.
+// flagNamed returns the flag with the given name, or 0 if there is none.
 func flagNamed(name string) Flags {
 	for _, f := range flagNames {
 		if f.name == name {

@@ -70,7 +70,7 @@ const maxExponent = 800
 
 // scale returns a * 2^power, rounded once even if the result is subnormal.
 func (a wide) scale(power int) float64 {
-	const smallest = -1074 // the power of two of the smallest number
+	const smallest = -1074 // the binary exponent of the smallest subnormal number
 	if r := math.Ldexp(a.hi, power); math.Abs(r) >= 0x1p-1022 {
 		return r
 	}
@@ -123,10 +123,10 @@ func luaLog10(x float64) float64 {
 	return wideLog(x).mul(wideLog10E).hi
 }
 
-// luaMod is Lua 5.1's operator %. The conversion prevents a fused multiply-add, which would round differently.
+// luaMod implements Lua 5.1's % operator. The conversion prevents a fused multiply-add, which would round differently.
 func luaMod(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }
 
-// luaFmod is C's fmod.
+// luaFmod behaves like C's fmod.
 func luaFmod(a, b float64) float64 {
 	switch {
 	case a != a || b != b:
@@ -137,7 +137,7 @@ func luaFmod(a, b float64) float64 {
 	return math.Mod(a, b)
 }
 
-// luaPow is C's pow.
+// luaPow behaves like C's pow.
 func luaPow(x, y float64) float64 {
 	whole := y == math.Trunc(y)
 	odd := whole && math.Abs(y) < 1<<53 && int64(y)&1 == 1
@@ -186,7 +186,7 @@ func positivePow(x, y float64) float64 {
 	return factor.scale(power)
 }
 
-// luaSinh and luaCosh avoid Go's functions for large arguments, because these overflow too early.
+// luaSinh and luaCosh avoid Go's functions for large arguments, because those overflow too early.
 func luaSinh(x float64) float64 {
 	if a := math.Abs(x); a > 700 && a < maxExponent {
 		return math.Copysign(luaCosh(a), x)

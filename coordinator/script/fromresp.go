@@ -10,13 +10,13 @@ import (
 // maxReplyDepth bounds the nesting of a command's reply.
 const maxReplyDepth = 128
 
-// parser turns one RESP reply into Lua values.
+// parser converts one RESP reply to Lua values.
 type parser struct {
 	m   *vm
 	buf []byte
 }
 
-// line cuts the reply's next line off.
+// line consumes and returns the next line of the reply.
 func (p *parser) line() (b []byte, ok bool) {
 	for i := 0; i+1 < len(p.buf); i++ {
 		if p.buf[i] == '\r' && p.buf[i+1] == '\n' {
@@ -27,8 +27,7 @@ func (p *parser) line() (b []byte, ok bool) {
 	return nil, false
 }
 
-// value reads one reply. ok is false if it is malformed, which only a defect of
-// the Caller can cause.
+// value reads one reply. It returns false if the reply is malformed, which only a bug in the Caller can cause.
 func (p *parser) value(depth int) (v lua.LValue, ok bool) {
 	line, ok := p.line()
 	if !ok || len(line) == 0 || depth > maxReplyDepth {
@@ -88,7 +87,7 @@ func (p *parser) aggregate(kind byte, text []byte, depth int) (v lua.LValue, ok 
 		return p.mapping("map", int(n), depth)
 	case '~':
 		return p.set(int(n), depth)
-	case '|': // attributes are not shown to scripts
+	case '|': // Attributes are hidden from scripts.
 		if _, ok := p.mapping("", int(n), depth); !ok {
 			return lua.LNil, false
 		}
@@ -130,7 +129,7 @@ func (p *parser) set(n, depth int) (v lua.LValue, ok bool) {
 	return p.field("set", t), true
 }
 
-// setRaw sets an element unless its key is one that a table cannot have.
+// setRaw sets a table element, unless the key is nil or NaN.
 func setRaw(t *lua.LTable, k, v lua.LValue) {
 	if n, ok := k.(lua.LNumber); k != lua.LNil && (!ok || n == n) {
 		t.RawSet(k, v)
@@ -162,8 +161,8 @@ func (p *parser) resp3(kind byte, text []byte) (v lua.LValue, ok bool) {
 	return lua.LNil, false
 }
 
-// smallInts are the values of the integers below their number: most that commands
-// answer, each of which would be allocated.
+// smallInts holds preallocated Lua values for small integers. Most integer replies are small, and each would otherwise
+// need an allocation.
 var smallInts = func() (values [256]lua.LValue) {
 	for i := range values {
 		values[i] = lua.LNumber(i)

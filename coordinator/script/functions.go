@@ -9,20 +9,20 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Functions is a set of libraries. It is immutable, and its zero value is empty. Errors of its methods are of the type
+// Functions is a set of libraries. It is immutable, and its zero value is empty. Its methods return errors of type
 // reply.Error.
 type Functions struct {
-	// Version counts the changes that have led to the Engine's set. It is 0 in other sets.
+	// Version is the number of changes that led to the Engine's current set. It is 0 in any other set.
 	Version   uint64
-	Libraries []*Library           // by name
-	byName    map[string]*Function // in lower case
+	Libraries []*Library           // sorted by name
+	byName    map[string]*Function // keyed by lowercase name
 }
 
-// Functions returns the present libraries.
+// Functions returns the current libraries.
 func (e *Engine) Functions() *Functions { return e.functions.Load() }
 
-// SetFunctions replaces the libraries by those of a later version, and tells whether it is one. Running functions are not
-// disturbed.
+// SetFunctions replaces the libraries if version is newer than the current one, and reports whether it did. Running
+// functions are not affected.
 func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 	next := *set
 	next.Version = version
@@ -37,12 +37,13 @@ func (e *Engine) SetFunctions(version uint64, set *Functions) bool {
 	}
 }
 
-// ReadLibraries is ReadLibrary for all libraries of a file.
+// ReadLibraries calls ReadLibrary for each library of a file and returns them as a set.
 func (e *Engine) ReadLibraries(codes []string) (*Functions, error) {
 	return e.readLibraries(codes, math.MaxInt64, math.MaxInt)
 }
 
-// RestoreLibraries is ReadLibraries for a client's payload, whose libraries share one budget of instructions.
+// RestoreLibraries is like ReadLibraries, for a payload from a client. All of its libraries share one instruction
+// budget.
 func (e *Engine) RestoreLibraries(codes []string) (*Functions, error) {
 	return e.readLibraries(codes, restoreSteps, maxRestoredNames)
 }
@@ -58,13 +59,13 @@ func (e *Engine) readLibraries(codes []string, budget int64, nameBudget int) (*F
 			return nil, err
 		}
 		if nameBudget -= libraries[i].nameBytes(); nameBudget < 0 {
-			return nil, reply.Error("ERR the names and descriptions of the libraries' functions are too long")
+			return nil, reply.Error("ERR the function names and descriptions in the libraries are too long")
 		}
 	}
 	return NewFunctions(libraries)
 }
 
-// NewFunctions returns the set of these libraries, unless two of them, or two of their functions, have the same name.
+// NewFunctions returns the set of the given libraries. It fails if two libraries or two functions have the same name.
 func NewFunctions(libraries []*Library) (*Functions, error) {
 	s := &Functions{Libraries: slices.Clone(libraries), byName: map[string]*Function{}}
 	slices.SortFunc(s.Libraries, func(a, b *Library) int { return cmp.Compare(a.Name, b.Name) })
@@ -86,9 +87,9 @@ func NewFunctions(libraries []*Library) (*Functions, error) {
 	return s, nil
 }
 
-// Find returns a function by its name in any letter case, nil if there is none.
+// Find returns the function with the given name, ignoring case, or nil if there is none.
 func (s *Functions) Find(name []byte) *Function {
-	lower := make([]byte, 0, 64) // on the stack
+	lower := make([]byte, 0, 64) // stays on the stack
 	for _, c := range name {
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
@@ -101,7 +102,7 @@ func (s *Functions) Find(name []byte) *Function {
 // Len returns the number of functions.
 func (s *Functions) Len() int { return len(s.byName) }
 
-// Library returns a library by its name, nil if there is none.
+// Library returns the library with the given name, or nil if there is none.
 func (s *Functions) Library(name string) *Library {
 	i, ok := slices.BinarySearchFunc(s.Libraries, name, func(l *Library, name string) int { return cmp.Compare(l.Name, name) })
 	if !ok {
@@ -126,13 +127,13 @@ func (s *Functions) Bytes() (n int) {
 	return n
 }
 
-// With returns the union of two sets. With replace, libraries of more take the place of those with the same names.
+// With returns the union of two sets. If replace is set, libraries in more replace those with the same names.
 func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
 	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return replace && more.Library(l.Name) != nil })
 	return NewFunctions(append(kept, more.Libraries...))
 }
 
-// Without returns the set without a library that it has.
+// Without returns the set without the named library. It fails if there is no such library.
 func (s *Functions) Without(name string) (*Functions, error) {
 	if s.Library(name) == nil {
 		return nil, reply.Error("ERR Library not found")
@@ -140,12 +141,12 @@ func (s *Functions) Without(name string) (*Functions, error) {
 	return NewFunctions(slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return l.Name == name }))
 }
 
-// Includes tells whether the set has all libraries of another one, with the same code.
+// Includes reports whether s contains every library of other, with the same code.
 func (s *Functions) Includes(other *Functions) bool {
 	return !slices.ContainsFunc(other.Libraries, func(l *Library) bool { return s.Matching(l.Name, l.Code) == nil })
 }
 
-// Same returns the library with this name if it has this code, else nil.
+// Matching returns the library with the given name and code, or nil if there is none.
 func (s *Functions) Matching(name, code string) *Library {
 	if l := s.Library(name); l != nil && l.Code == code {
 		return l

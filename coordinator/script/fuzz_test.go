@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// hostile are ways out of the sandbox, and ways to break the interpreter, that
-// must end in an error or in nothing. They are seeds of the fuzzing as well.
+// hostile holds attempts to escape the sandbox or to break the interpreter. Each must fail or have no effect. They also
+// seed the fuzzer.
 var hostile = []string{
 	"os.exit()", "io.open('/etc/passwd')", "require('os')", "dofile('/etc/passwd')",
 	"loadfile('/etc/passwd')()", "package.loadlib('x','y')", "debug.getinfo(1)",
@@ -64,11 +64,11 @@ var hostile = []string{
 	"return {" + strings.Repeat("1,", 100000) + "}", "x='" + strings.Repeat("a", 100000), "--[[", "return [==[", "\x00", "\xff\xfe",
 }
 
-// benign is a script whose result tells whether an interpreter is still whole.
+// benign is a script whose result shows whether an interpreter is still intact.
 const benign = `local s=('x'):rep(2) local t={3,1,2} table.sort(t)
 	return {s, t[1], tostring(1/3), type(redis.call), cjson.encode({1}), math.random(100), pcall(error)}`
 
-// tryScript runs a script on an engine of small limits and then the benign one.
+// tryScript runs a script in both RESP versions and returns the last reply.
 func tryScript(t *testing.T, e *Engine, body string, tame bool) (got string) {
 	t.Helper()
 	for proto := uint8(2); proto <= 3; proto++ {
@@ -91,14 +91,14 @@ func TestHostile(t *testing.T) {
 		got := tryScript(t, e, body, false)
 		malformed := strings.Contains(body, "'raw'") && strings.Contains(got, errPanic.Error())
 		if n := e.Recovered() - recovered; n != 0 && !malformed {
-			t.Errorf("%.200s: recovered %d panics, answered %.200q", body, n, got)
+			t.Errorf("%.200s: recovered %d panics, replied %.200q", body, n, got)
 		}
 		if again := eval(t, e, benign, Request{}); again != want {
 			t.Errorf("after %.200s: %q, want %q", body, again, want)
 		}
 	}
 	if after := openFiles(t); after > before {
-		t.Errorf("%d open files became %d", before, after)
+		t.Errorf("open files rose from %d to %d", before, after)
 	}
 }
 
@@ -131,7 +131,7 @@ func FuzzScript(f *testing.F) {
 		before := e.Recovered()
 		got := tryScript(t, e, body, true)
 		if e.Recovered() != before {
-			t.Fatalf("recovered a panic in %q, answered %.200q", body, got)
+			t.Fatalf("recovered a panic in %q, replied %.200q", body, got)
 		}
 		if len(got) == 0 {
 			t.Fatalf("no reply to %q", body)
@@ -139,14 +139,15 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-// sandboxCorpus has, for each class of Redis's vulnerabilities in Lua, scripts and what their reply must contain.
+// sandboxCorpus holds scripts for each class of Lua vulnerability in Redis, along with a string that each reply must
+// contain.
 var sandboxCorpus = map[string][][2]string{
-	"escape by libraries (CVE-2022-0543)": {
+	"escape through libraries (CVE-2022-0543)": {
 		{"return package.loadlib('liblua5.1.so.0','luaopen_io')", "nonexistent global variable 'package'"},
 		{"return loadstring('return os')()", "nonexistent global variable 'os'"},
 		{"return loadstring(string.dump(function() end))()", "attempt to call a nil value"},
 	},
-	"code for the next user (CVE-2022-24735, CVE-2025-46818)": {
+	"code injection for later users (CVE-2022-24735, CVE-2025-46818)": {
 		{"getmetatable(setmetatable({},_G)).tostring=error", readonlyTable},
 		{"getmetatable(setmetatable({},string)).rep=error", readonlyTable},
 		{"rawset(getmetatable(setmetatable({},redis)),'call',1)", readonlyTable},
@@ -157,19 +158,19 @@ var sandboxCorpus = map[string][][2]string{
 		{"setmetatable(cjson.null,{})", "table expected"},
 		{"setfenv(0,{})", "nonexistent global variable 'setfenv'"},
 	},
-	"overflows of integers (CVE-2024-31449, CVE-2025-46817, CVE-2020-14147)": {
+	"integer overflows (CVE-2024-31449, CVE-2025-46817, CVE-2020-14147)": {
 		{"return bit.tohex(65535,-2147483648)", "0000FFFF"},
 		{"return {unpack({1,2,3},-2,2147483647)}", "too many results"},
 		{"return {unpack({1,2,3},-2147483648,-2)}", "too many results"},
 		{"return struct.pack('>I2147483648','10')", "-ERR"},
 	},
-	"the parser and the collector (CVE-2024-46981, CVE-2025-46819, CVE-2025-49844)": {
+	"parser and garbage collector (CVE-2024-46981, CVE-2025-46819, CVE-2025-49844)": {
 		{"local s=('='):rep(10000) return loadstring('return ['..s..'[x]'..s..']')()", "$1\r\nx"},
 		{"return {loadstring(('('):rep(10000))}", "*0"},
 		{"local n=0 return load(function() collectgarbage() n=n+1 return ({'return ','7'})[n] end)()", ":7"},
 		{"return newproxy(true)", "nonexistent global variable 'newproxy'"},
 	},
-	"bombs for cjson and cmsgpack (CVE-2022-24834)": {
+	"cjson and cmsgpack bombs (CVE-2022-24834)": {
 		{"local t={('x'):rep(1000)} for i=1,40 do t={t,t} end return cjson.encode(t)", "-ERR"},
 		{"local t={('x'):rep(1000)} for i=1,14 do t={t,t,t,t,t} end return cmsgpack.pack(t)", "-ERR"},
 		{"cjson.encode_sparse_array(false,0) return cjson.encode({[2^30]=1})", "-ERR"},
@@ -184,7 +185,8 @@ var sandboxCorpus = map[string][][2]string{
 	},
 }
 
-// TestSandbox runs the corpus as scripts and as functions. Each gives one reply, and leaves nothing for the next client.
+// TestSandbox runs the corpus as scripts and as functions. Each must produce exactly one reply and leave no trace for
+// the next client.
 func TestSandbox(t *testing.T) {
 	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, asFunction} {
 		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
@@ -193,7 +195,7 @@ func TestSandbox(t *testing.T) {
 			for _, s := range scripts {
 				got := run(t, e, s[0], Request{})
 				if _, rest := reply.Parse([]byte(got)); !strings.Contains(got, s[1]) || len(rest) > 0 {
-					t.Errorf("%s: %s answers %.200q, want %q", class, s[0], got, s[1])
+					t.Errorf("%s: %s replied %.200q, want %q", class, s[0], got, s[1])
 				}
 				if after := run(t, e, benign, Request{}); after != whole || e.Recovered() > 0 {
 					t.Fatalf("%s: after %s: %q and %d panics", class, s[0], after, e.Recovered())

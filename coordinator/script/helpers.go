@@ -8,13 +8,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// bytesOf views a string's bytes; they must not be written.
+// bytesOf returns the bytes of a string without copying. They must not be modified.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// textOf views bytes as a string; they must not be written any more.
+// textOf returns b as a string without copying. The bytes must not be modified afterward.
 func textOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// reserve checks and counts a string of n bytes that is about to be built.
+// reserve checks the limits and charges for a string of n bytes that is about to be built.
 func (m *vm) reserve(L *lua.LState, n int) {
 	if n > m.engine.opts.StringLimit || n < 0 {
 		m.terminate(errMemory)
@@ -23,7 +23,7 @@ func (m *vm) reserve(L *lua.LState, n int) {
 	m.charge(L, n+sizeElement)
 }
 
-// concat is the ".." operator on all its operands.
+// concat implements the ".." operator for any number of operands.
 func (m *vm) concat(L *lua.LState) int {
 	n, size := L.GetTop(), 0
 	for i := 1; i <= n; i++ {
@@ -56,7 +56,7 @@ func appendText(dst []byte, v lua.LValue) []byte {
 	return dst
 }
 
-// concatMeta is concat where a metamethod is needed: from the right, in pairs.
+// concatMeta implements concat when a metamethod is needed. It works pairwise from the right.
 func (m *vm) concatMeta(L *lua.LState) int {
 	acc := L.Get(L.GetTop())
 	for i := L.GetTop() - 1; i > 0; i-- {
@@ -85,7 +85,7 @@ func (m *vm) concatMeta(L *lua.LState) int {
 	return 1
 }
 
-// failNamed raises an error about a value, named as the script names it.
+// failNamed raises an error about a value, using the script's name for it.
 func (m *vm) failNamed(L *lua.LState, message string, kind byte, key string, v lua.LValue) {
 	name := ""
 	if p, ok := positionAt(L, 1); ok && p.source == "@"+m.chunk {
@@ -108,8 +108,8 @@ func (m *vm) metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
-// nest counts a call from a library function back into Lua; the caller
-// decrements m.native when it returns, and whoever catches an error resets it.
+// enterNative counts a call from a library function back into Lua. The caller decrements m.nativeCalls when the call
+// returns, and code that catches an error resets it.
 func (m *vm) enterNative(L *lua.LState) {
 	if m.nativeCalls >= nativeDepth {
 		m.fail(L, 0, "stack overflow")
@@ -131,7 +131,7 @@ func (m *vm) invoke(L *lua.LState, fn lua.LValue, args ...lua.LValue) lua.LValue
 	return v
 }
 
-// forNumber converts a bound of a numeric for.
+// forNumber converts a bound of a numeric for loop to a number.
 func (m *vm) forNumber(L *lua.LState) int {
 	f, ok := toNumber(L.Get(1))
 	if !ok {
@@ -142,7 +142,7 @@ func (m *vm) forNumber(L *lua.LState) int {
 	return 1
 }
 
-// checkKey counts what assigning to key k of t may allocate and returns k.
+// checkKey charges for the memory that an assignment to t[k] may allocate, and returns k.
 func (m *vm) checkKey(L *lua.LState) int {
 	t, _ := L.Get(1).(*lua.LTable)
 	k := L.Get(2)
@@ -185,7 +185,7 @@ func (m *vm) allocated(L *lua.LState) int {
 	return 0
 }
 
-// length is the operator #.
+// length implements the # operator.
 func (m *vm) length(L *lua.LState) int {
 	switch v := L.Get(1).(type) {
 	case lua.LString:

@@ -8,36 +8,39 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// host is what an interpreter has beyond the usual if it runs functions.
+// host is the additional state of an interpreter that runs functions.
 //
-// Each interpreter runs the code of a library for itself, and again when it has dropped the result. So what functions
-// store in their library's variables is a cache at most: another call may not find it.
+// Each interpreter runs a library's code separately, and runs it again after dropping the result. Anything that
+// functions store in their library's variables is therefore at best a cache, which another call may not see.
 type host struct {
 	m *vm
-	// loadGlobals are the globals while the code of a library runs, and loading is what it has registered; nil: none runs.
+	// loadGlobals holds the globals that a library's top-level code sees. While that code runs, loading holds what it
+	// has registered, and otherwise it is nil.
 	loadGlobals *lua.LTable
 	loading     *registry
 	instances   map[*Library]instance
-	version     uint64 // of the Engine's set at the last call
-	allocated   int    // bytes that calls may have left in libraries' variables
+	version     uint64 // the Functions.Version at the last call
+	allocated   int    // bytes that calls may have retained in library variables
 }
 
-// instance is what a run of a library's code has made.
+// instance is the result of running a library's code.
 type instance struct {
-	callbacks []*lua.LFunction // as Library.Functions
-	stateful  bool             // they may keep values from one call to the next
+	callbacks []*lua.LFunction // in the order of Library.Functions
+	stateful  bool             // The callbacks may retain values between calls.
 }
 
-// maxAllocated is how much calls may allocate before an interpreter drops its libraries. That bounds what they can keep.
+// maxAllocated is how many bytes calls may allocate before an interpreter drops its libraries. This bounds what they
+// can retain.
 const maxAllocated = 64 << 20
 
-// scriptsOnly are the globals that functions do not have, and loadAPI is what the code of a library has of "redis".
+// scriptsOnly lists the globals that functions do not have. loadAPI lists the fields of "redis" that a library's
+// top-level code can use.
 var (
 	scriptsOnly = []string{"KEYS", "ARGV", "__redis__err__handler", "redis.breakpoint", "redis.debug", "redis.replicate_commands"}
 	loadAPI     = []string{"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM"}
 )
 
-// newHost gives a new interpreter the globals of functions.
+// newHost sets up a new interpreter to run functions.
 func newHost(m *vm) *host {
 	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), instances: map[*Library]instance{}}
 	redis := m.unwrap(m.realGlobals.RawGetString("redis").(*lua.LTable))
@@ -71,7 +74,7 @@ func (h *host) load(c *compiled) (*registry, error) {
 	return r, err
 }
 
-// call runs a function, whose library's code is c, and leaves its result on the stack.
+// call runs a function and leaves its result on the stack. The code of its library is c.
 func (h *host) call(f *Function, c *compiled) error {
 	m := h.m
 	if set := m.engine.Functions(); set.Version != h.version {
@@ -88,7 +91,7 @@ func (h *host) call(f *Function, c *compiled) error {
 		h.instances[f.library] = in
 		m.meter.reset(m.max)
 	}
-	if m.L.Push(in.callbacks[f.index]); !in.stateful { // its arguments need no copies, as a script's
+	if m.L.Push(in.callbacks[f.index]); !in.stateful { // As for a script, the arguments need not be copied.
 		m.keys.fill(m.L, m.req.Keys)
 		m.argv.fill(m.L, m.req.Args)
 		m.L.Push(&m.keys.table)
@@ -98,7 +101,7 @@ func (h *host) call(f *Function, c *compiled) error {
 	h.push(m.req.Keys)
 	h.push(m.req.Args)
 	err := m.L.PCall(2, 1, nil)
-	if m.stopReason != nil { // it was cut off anywhere, and may run again
+	if m.stopReason != nil { // The call was interrupted at an arbitrary point and may run again.
 		delete(h.instances, f.library)
 	}
 	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {
@@ -108,8 +111,8 @@ func (h *host) call(f *Function, c *compiled) error {
 	return err
 }
 
-// mayKeep tells whether functions can reach a table through their upvalues. There is no other place for a value to stay:
-// globals are read-only, and the compiler puts each upvalue that is assigned to into a table (binding.boxed).
+// mayHoldState reports whether the functions can reach a table through their upvalues. They have no other way to retain
+// a value, because globals are read-only and the compiler boxes every assigned upvalue in a table (see binding.boxed).
 func mayHoldState(callbacks []*lua.LFunction) bool {
 	seen := map[*lua.LFunction]bool{}
 	for queue := slices.Clone(callbacks); len(queue) > 0; queue = queue[1:] {

@@ -12,8 +12,7 @@ import (
 const (
 	// maxUnpack is how many values unpack may return, as in Redis.
 	maxUnpack = 7999
-	// maxResults is the same for other library functions, which there have taken
-	// some of the stack by then.
+	// maxResults is the same limit for other library functions, which in Redis have already used part of the stack.
 	maxResults = 7990
 )
 
@@ -51,7 +50,7 @@ func (m *vm) baseAssert(L *lua.LState) int {
 	return L.GetTop()
 }
 
-// baseCollect answers as the collector would; Go's needs no help.
+// baseCollect implements collectgarbage. It returns plausible values but does nothing, because Go manages the memory.
 func (m *vm) baseCollect(L *lua.LState) int {
 	switch opt := m.optString(L, 1, "collect"); opt {
 	case "collect", "stop", "restart", "step", "setpause", "setstepmul":
@@ -79,7 +78,7 @@ func (m *vm) baseError(L *lua.LState) int {
 	return 0
 }
 
-// baseErrorHandler is a global of Redis that scripts should not, but can, call.
+// baseErrorHandler implements a Redis global that scripts can call but are not meant to.
 func (m *vm) baseErrorHandler(L *lua.LState) int {
 	if _, ok := L.Get(1).(*lua.LTable); ok {
 		L.SetTop(1)
@@ -101,7 +100,7 @@ func (m *vm) baseGetmetatable(L *lua.LState) int {
 	return 1
 }
 
-// metatable is what scripts see as t's; that of a proxy is hidden.
+// metatable returns the metatable of t as scripts see it. The real metatable of a proxy is hidden.
 func (m *vm) metatable(t *lua.LTable) lua.LValue {
 	if _, ok := m.proxied[t]; ok {
 		return t.Metatable.(*lua.LTable).RawGetString(visibleMetaField)
@@ -110,8 +109,8 @@ func (m *vm) metatable(t *lua.LTable) lua.LValue {
 		if hidden := meta.RawGetString("__metatable"); hidden != lua.LNil {
 			return hidden
 		}
-		for proxy, inner := range m.proxied { // the order is not seen
-			if inner == meta { // setmetatable was given a read-only table, which must stay so
+		for proxy, inner := range m.proxied { // Iteration order does not matter.
+			if inner == meta { // setmetatable was given a read-only table, which must stay read-only.
 				return proxy
 			}
 		}
@@ -181,8 +180,8 @@ func (m *vm) baseNext(L *lua.LState) int {
 	return 2
 }
 
-// foreign tells that k was surely never a key of t: gopher-lua would begin
-// again from the first key.
+// neverKeyOf reports whether k has certainly never been a key of t. For such a key, gopher-lua's Next would restart
+// from the first key.
 func neverKeyOf(t *lua.LTable, k lua.LValue) bool {
 	if arrayIndex(k) > 0 {
 		return *arrayOf(t) == nil
@@ -210,7 +209,7 @@ func (m *vm) baseRawset(L *lua.LState) int {
 	return 1
 }
 
-// setElement is lua_rawset with its errors, counted.
+// setElement behaves like lua_rawset, including its errors, and charges for the memory.
 func (m *vm) setElement(L *lua.LState, t *lua.LTable, k, v lua.LValue) {
 	m.checkWritable(L, t)
 	if k == lua.LNil {
@@ -260,7 +259,7 @@ func (m *vm) baseTonumber(L *lua.LState) int {
 	return 1
 }
 
-// inBase reads an unsigned integer as C's strtoul does.
+// inBase parses an unsigned integer as C's strtoul does.
 func inBase(s string, base int) lua.LValue {
 	digits, negative := strings.CutPrefix(s, "-")
 	if !negative {

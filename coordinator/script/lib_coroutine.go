@@ -2,12 +2,12 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// thread is what is known of a coroutine.
+// thread is the state of a coroutine.
 type thread struct {
 	fn     *lua.LFunction
 	status string
-	native int // m.native when it was resumed
-	slots  int // of its stack, as far as they have been charged
+	native int // the value of m.nativeCalls when it was resumed
+	slots  int // the number of stack slots charged so far
 }
 
 func (m *vm) coroutineFunctions() library {
@@ -21,7 +21,7 @@ func (m *vm) coroutineFunctions() library {
 	}
 }
 
-// newThread makes a coroutine of argument 1. Its stacks are small.
+// newThread creates a coroutine with small stacks from argument 1.
 func (m *vm) newThread(L *lua.LState) *lua.LState {
 	fn, ok := L.Get(1).(*lua.LFunction)
 	if !ok || fn.IsG {
@@ -46,7 +46,7 @@ func (m *vm) coCreate(L *lua.LState) int {
 	return 1
 }
 
-// resume continues th with args; failed is the value of its error.
+// resume resumes th with args. If the coroutine raises an error, failed is the error value.
 func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue, failed lua.LValue) {
 	co := m.threads[th]
 	if co == nil || co.status != "suspended" {

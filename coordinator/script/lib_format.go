@@ -9,10 +9,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// directive is one conversion of a format: %-08.3f.
+// directive is one conversion specification in a format string, such as %-08.3f.
 type directive struct {
 	minus, plus, space, alt, zero bool
-	width, prec                   int // prec is -1 if there is none
+	width, prec                   int // prec is -1 if it is absent
 	verb                          byte
 }
 
@@ -51,7 +51,7 @@ func (m *vm) strFormat(L *lua.LState) int {
 // readDirective reads the directive that begins after '%' at i, and returns the
 // index of its last character.
 func (m *vm) readDirective(L *lua.LState, format string, i int) (d directive, last int) {
-	if i < len(format) && format[i] > '9' { // mostly
+	if i < len(format) && format[i] > '9' { // the common case, with no flags or width
 		return directive{prec: -1, verb: format[i]}, i
 	}
 	start := i
@@ -99,8 +99,8 @@ func (m *vm) convert(L *lua.LState, out []byte, d directive, arg int) []byte {
 		d.zero = false
 		n := truncate(m.checkNumber(L, arg))
 		c := byte(n)
-		if c == 0 || n != int64(int32(n)) { // What does not fit a C int becomes the smallest one, which ends in 0.
-			// C prints up to the terminator.
+		if c == 0 || n != int64(int32(n)) { // A value that does not fit a C int becomes INT_MIN, whose low byte is 0.
+			// C stops at the zero byte.
 			return pad(out, d, "", strings.Repeat(" ", max(d.width-1, 0)))[:len(out)+widthBefore(d)]
 		}
 		return pad(out, d, "", string([]byte{c}))
@@ -133,7 +133,8 @@ func (m *vm) convert(L *lua.LState, out []byte, d directive, arg int) []byte {
 	return out
 }
 
-// widthBefore is how much of "%5c" of a zero byte C's string functions keep.
+// widthBefore returns how many padding bytes precede a zero byte formatted with %c. C's string functions keep only
+// those.
 func widthBefore(d directive) int {
 	if d.minus {
 		return 0
@@ -141,7 +142,7 @@ func widthBefore(d directive) int {
 	return max(d.width-1, 0)
 }
 
-// unsignedOf is C's cast of a double to an unsigned 64-bit integer on x86-64.
+// unsignedOf behaves like C's cast of a double to an unsigned 64-bit integer on x86-64.
 func unsignedOf(f float64) uint64 {
 	if f >= 1<<63 {
 		return uint64(truncate(f-(1<<63))) ^ 1<<63
@@ -149,7 +150,7 @@ func unsignedOf(f float64) uint64 {
 	return uint64(truncate(f))
 }
 
-// pad appends sign and body, filled to the directive's width.
+// pad appends sign and body, padded to the directive's width.
 func pad(out []byte, d directive, sign, body string) []byte {
 	fill := d.width - len(sign) - len(body)
 	switch {
@@ -178,7 +179,7 @@ func (d directive) sign(negative bool) string {
 	return ""
 }
 
-// digits fills an integer's digits to the precision.
+// digits pads the digits of an integer with zeros to the precision.
 func (d *directive) digits(s string) string {
 	if d.prec >= 0 {
 		d.zero = false

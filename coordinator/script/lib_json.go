@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The settings that cjson begins with.
+// The default settings of cjson.
 const (
 	jsonSparseRatio = 2
 	jsonSparseSafe  = 10
@@ -23,7 +23,7 @@ const (
 	invalidNull
 )
 
-// jsonConfig are the settings of one cjson module table.
+// jsonConfig holds the settings of one cjson module table.
 type jsonConfig struct {
 	sparseConvert           bool
 	sparseRatio, sparseSafe int
@@ -258,7 +258,7 @@ func (w *jsonWriter) number(n lua.LNumber) {
 	w.out = appendG(w.out, f, w.cfg.precision, false)
 }
 
-// arrayLen is the length of a table that is written as an array, or -1.
+// arrayLen returns the length of a table that is encoded as an array, or -1 if it is encoded as an object.
 func (w *jsonWriter) arrayLen(t *lua.LTable) int {
 	top, items, array := 0, 0, true
 	t.ForEach(func(k, _ lua.LValue) {
@@ -305,7 +305,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	w.out = append(w.out, ']')
 }
 
-// limit ends the run when the text has become too long.
+// limit terminates the run if the output exceeds the string limit.
 func (w *jsonWriter) limit() {
 	if len(w.out) > w.m.engine.opts.StringLimit {
 		w.m.reserve(w.L, len(w.out))

@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// jsonToken is a kind of token, spelled as cjson's messages spell it.
+// jsonToken is a kind of token, named as in cjson's error messages.
 type jsonToken string
 
 const (
@@ -30,8 +30,8 @@ var jsonPunctuation = map[byte]jsonToken{
 	':': jsonColon, ',': jsonComma,
 }
 
-// jsonReader decodes one text. After next, kind is the token or what is wrong
-// with it, at its first byte's index, and value what it stands for.
+// jsonReader decodes one JSON text. After a call of next, kind holds the token or an error description, at holds the
+// index of its first byte, and value holds its Lua value.
 type jsonReader struct {
 	m     *vm
 	L     *lua.LState
@@ -68,7 +68,7 @@ func (r *jsonReader) expected(what string) {
 	r.m.fail(r.L, 1, fmt.Sprintf("Expected %s but found %s at character %d", what, r.kind, r.at+1))
 }
 
-// peek is the byte at an offset from the position, 0 past the end.
+// peek returns the byte at an offset from the current position, or 0 past the end.
 func (r *jsonReader) peek(offset int) byte {
 	if i := r.pos + offset; i < len(r.src) {
 		return r.src[i]
@@ -76,7 +76,7 @@ func (r *jsonReader) peek(offset int) byte {
 	return 0
 }
 
-// wrong makes the token an error at the current position.
+// setError makes the current token an error at the current position.
 func (r *jsonReader) setError(text jsonToken) {
 	r.kind, r.at = text, r.pos
 }
@@ -124,7 +124,7 @@ func (r *jsonReader) word(kind jsonToken, v lua.LValue, n int) {
 	r.pos += n
 }
 
-// invalidNumber recognizes numbers that C reads and JSON does not have.
+// invalidNumber reports whether the input starts with a number that C accepts but JSON does not.
 func (r *jsonReader) invalidNumber() bool {
 	c, i := r.peek(0), 0
 	if c == '+' {
@@ -144,7 +144,7 @@ func (r *jsonReader) invalidNumber() bool {
 	return rest == "inf" || rest == "nan"
 }
 
-// number reads the longest prefix that C's strtod reads.
+// number reads the longest prefix that C's strtod accepts.
 func (r *jsonReader) number() {
 	n := numberLen(r.src[r.pos:])
 	f, ok := parseNumber(r.src[r.pos : r.pos+n])
@@ -155,7 +155,7 @@ func (r *jsonReader) number() {
 	r.word(jsonNumber, lua.LNumber(f), n)
 }
 
-// numberLen is the length of the number that s begins with.
+// numberLen returns the length of the number at the start of s.
 func numberLen(s string) int {
 	i := 0
 	if i < len(s) && (s[i] == '-' || s[i] == '+') {
@@ -253,7 +253,7 @@ func (r *jsonReader) text() {
 	}
 }
 
-// unicode reads \uXXXX, or two of them that are a surrogate pair.
+// unicode reads a \uXXXX escape, or two of them that form a surrogate pair.
 func (r *jsonReader) unicode() (c rune, size int, ok bool) {
 	c, ok = r.hex4(2)
 	if !ok || c&0xF800 != 0xD800 {
@@ -281,7 +281,7 @@ func (r *jsonReader) hex4(offset int) (n rune, ok bool) {
 	return n, true
 }
 
-// read makes a value of the token at hand and those after it that belong to it.
+// read decodes the value that starts at the current token.
 func (r *jsonReader) read() lua.LValue {
 	r.m.charge(r.L, sizeElement)
 	r.m.chargeWork(r.L, 1)

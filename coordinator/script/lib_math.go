@@ -15,8 +15,8 @@ const (
 	randFactor = 0x5DEECE66D
 	randAdd    = 0xB
 	randMask   = 1<<48 - 1
-	randLow    = 0x330E         // what seeding puts in the low 16 bits
-	randFresh  = 0x1234ABCD330E // state of a process that has not seeded
+	randLow    = 0x330E         // the low 16 bits after seeding
+	randFresh  = 0x1234ABCD330E // the state before any seeding
 	randRange  = math.MaxInt32
 )
 
@@ -27,7 +27,7 @@ func newRand48(seed uint32) rand48 {
 	return rand48(seed)<<16 | randLow
 }
 
-// next returns the next number, 0 to 2^31-1.
+// next returns the next number, from 0 to 2^31-1.
 func (r *rand48) next() uint32 {
 	*r = (*r*randFactor + randAdd) & randMask
 	return uint32(*r >> 17)
@@ -194,8 +194,7 @@ func (m *vm) bitFunctions() library {
 	}
 }
 
-// checkBits is argument n modulo 2^32, rounded to even as the original does by
-// adding a large constant.
+// checkBits returns argument n modulo 2^32. Like Redis's bit library, it rounds to even by adding a large constant.
 func (m *vm) checkBits(L *lua.LState, n int) uint32 {
 	f, ok := toNumber(L.Get(n))
 	if !ok {

@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// maxPackDepth is the nesting that cmsgpack.pack writes; deeper tables are nil.
+// maxPackDepth is the deepest nesting that cmsgpack.pack encodes. Deeper tables are encoded as nil.
 const maxPackDepth = 16
 
 func (m *vm) msgpackLibrary() *lua.LTable {
@@ -118,7 +118,7 @@ func (p *packer) integer(n int64) {
 	}
 }
 
-// table writes an array if the keys are exactly 1 to n, else a map.
+// table writes an array if the keys are exactly 1 to n, and a map otherwise.
 func (p *packer) table(t *lua.LTable, depth int) {
 	p.m.chargeWork(p.L, 1+slotsOf(t))
 	n, top, array := 0, 0, true
@@ -167,8 +167,8 @@ func (m *vm) mpUnpackLimit(L *lua.LState) int {
 	return m.unpackAll(L, limit, m.optInt(L, 3, 0))
 }
 
-// unpackAll reads up to limit values from offset on; with neither, all. Else
-// the first result is where to go on, -1 at the end.
+// unpackAll decodes up to limit values, starting at offset. If both are 0, it decodes all values. Otherwise its first
+// result is the next offset, or -1 at the end of the input.
 func (m *vm) unpackAll(L *lua.LState, limit, offset int) int {
 	s := m.checkString(L, 1)
 	if offset < 0 || limit < 0 {
@@ -204,7 +204,7 @@ type unpacker struct {
 	data string
 }
 
-// maxUnpackDepth bounds the nesting of what is unpacked: Lua's stack ends there.
+// maxUnpackDepth bounds the nesting of decoded values. Lua's stack overflows at that depth.
 const maxUnpackDepth = 7990
 
 func (u *unpacker) read(n uint64) string {

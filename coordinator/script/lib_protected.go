@@ -6,8 +6,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// protected calls the function below nargs arguments on the stack and returns
-// how many results it left, or the value of its error.
+// protected calls the function that lies below nargs arguments on the stack. It returns the number of results, or the
+// error value.
 func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
 	m.enterNative(L)
 	native := m.nativeCalls
@@ -25,7 +25,7 @@ func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
 	return 0, v
 }
 
-// basePcall is Redis's: of an error table, the script gets the message.
+// basePcall implements Redis's variant of pcall, which returns only the message of an error table.
 func (m *vm) basePcall(L *lua.LState) int {
 	m.checkAny(L, 1)
 	n, failed := m.protected(L, L.GetTop()-1)
@@ -93,7 +93,8 @@ func (m *vm) baseLoad(L *lua.LState) int {
 	return m.loadText(L, string(text), name)
 }
 
-// compileCost is how many bytes compiling takes for one byte of text, and maxCompileCost the most for any text.
+// compileCost is the memory that compilation needs per byte of source, and maxCompileCost is the most that it needs for
+// any source.
 const (
 	compileCost    = 100
 	maxCompileCost = 200 * maxTokens
@@ -116,7 +117,7 @@ func (m *vm) loadText(L *lua.LState, text, name string) int {
 	return 1
 }
 
-// displayName shortens a chunk's name as Lua's messages do.
+// displayName shortens a chunk name as Lua's error messages do.
 func displayName(name string) string {
 	const maxLen = 60
 	if name != "" && (name[0] == '=' || name[0] == '@') {

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// Version is the release of Redis whose scripts these are.
+	// Version is the Redis version that scripts see.
 	Version    = "7.0.15"
 	versionNum = 7<<16 | 0<<8 | 15
 
 	logWarning = 3 // the highest log level
 	replAll    = 3 // both replication targets
 
-	// maxLogMessage is the length at which redis.log cuts a message, as Redis does.
+	// maxLogMessage is the length to which redis.log truncates a message, as in Redis.
 	maxLogMessage = 1023
 )
 
@@ -46,7 +46,7 @@ func (m *vm) redisLibrary() *lua.LTable {
 	return t
 }
 
-// refuse raises an error of the redis library, which is a table.
+// raiseRedisError raises an error table, as the functions of the redis library do.
 func (m *vm) raiseRedisError(L *lua.LState, text string) { m.raise(L, m.errorTable("ERR "+text)) }
 
 func (m *vm) redisErrorReply(L *lua.LState) int {
@@ -125,8 +125,7 @@ func (m *vm) redisSetresp(L *lua.LState) int {
 	return 0
 }
 
-// redisSetRepl checks its argument only: what a script writes is always
-// replicated.
+// redisSetRepl only validates its argument, because a script's writes are always replicated.
 func (m *vm) redisSetRepl(L *lua.LState) int {
 	if L.GetTop() != 1 {
 		m.raiseRedisError(L, "redis.set_repl() requires two arguments.")

@@ -26,8 +26,7 @@ func (m *vm) stringFunctions() library {
 	}
 }
 
-// relative turns a position that may count from the end into one from the
-// beginning.
+// relative converts a position that may count from the end of a string to one that counts from the start.
 func relative(pos, length int) int {
 	if pos < 0 {
 		pos += length + 1
@@ -65,7 +64,7 @@ func (m *vm) strChar(L *lua.LState) int {
 	return 1
 }
 
-// strDump returns only the header of Lua's bytecode. As in Redis, no script can load bytecode.
+// strDump returns only the Lua bytecode header. As in Redis, no script can load bytecode.
 func (m *vm) strDump(L *lua.LState) int {
 	if m.checkFunction(L, 1).IsG {
 		m.fail(L, 1, "unable to dump given function")
@@ -136,8 +135,8 @@ func (m *vm) strSub(L *lua.LState) int {
 	return 1
 }
 
-// index is strings.Index that counts its work. It searches only for a prefix of a long needle, because crafted input
-// can make strings.Index compare the whole needle at every position, and that call cannot be interrupted.
+// index is like strings.Index, but charges for its work. It searches only for a prefix of a long needle, because
+// crafted input can make strings.Index compare the whole needle at every position, and that call cannot be interrupted.
 func (m *vm) index(L *lua.LState, s, needle string) int {
 	prefix := needle[:min(len(needle), bytesPerWork)]
 	for at := 0; ; at++ {
@@ -153,7 +152,7 @@ func (m *vm) index(L *lua.LState, s, needle string) int {
 	}
 }
 
-// strSearch is string.find and string.match.
+// strSearch implements string.find and string.match.
 func (m *vm) strSearch(L *lua.LState, find bool) int {
 	s, pat := m.checkString(L, 1), m.checkString(L, 2)
 	at := min(max(relative(m.optPosition(L, 3, 1), len(s))-1, 0), len(s))
@@ -209,7 +208,7 @@ func (m *vm) strGmatch(L *lua.LState) int {
 		}
 		return 0
 	})
-	// The upvalues make the two strings visible to the count of live memory.
+	// The upvalues make the two strings count as live memory.
 	iterator.Upvalues = []*lua.Upvalue{closedUpvalue(lua.LString(s)), closedUpvalue(L.Get(2))}
 	L.Push(iterator)
 	return 1
@@ -262,7 +261,7 @@ func (m *vm) strGsub(L *lua.LState) int {
 	return 2
 }
 
-// replacement appends what takes the place of the match src[from:to].
+// replacement appends the replacement for the match src[from:to].
 func (m *vm) replacement(ms *matcher, out []byte, repl lua.LValue, from, to int) []byte {
 	L := ms.L
 	var v lua.LValue
@@ -286,8 +285,8 @@ func (m *vm) replacement(ms *matcher, out []byte, repl lua.LValue, from, to int)
 	return append(out, text...)
 }
 
-// reserveGrowth checks a buffer that grows by n bytes; the bytes are counted
-// once more when it becomes a string.
+// reserveGrowth checks the limits and charges for growing a buffer by n bytes. The bytes are charged again when the
+// buffer becomes a string.
 func (m *vm) reserveGrowth(L *lua.LState, have, n int) {
 	if have > m.engine.opts.StringLimit-n {
 		m.terminate(errMemory)
@@ -296,7 +295,7 @@ func (m *vm) reserveGrowth(L *lua.LState, have, n int) {
 	m.charge(L, n)
 }
 
-// expand appends a replacement text with its %0 to %9.
+// expand appends a replacement string, substituting %0 to %9.
 func (m *vm) expand(ms *matcher, out []byte, text string, from, to int) []byte {
 	m.reserveGrowth(ms.L, len(out), len(text))
 	for i := 0; i < len(text); i++ {
@@ -307,7 +306,7 @@ func (m *vm) expand(ms *matcher, out []byte, text string, from, to int) []byte {
 		i++
 		switch {
 		case i == len(text):
-			out = append(out, 0) // what Lua 5.1 does: the terminator of the C string
+			out = append(out, 0) // Lua 5.1 copies the C string's terminator here.
 		case !isDigit(text[i]):
 			out = append(out, text[i])
 		case text[i] == '0':

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// maxIntSize is the largest integer of struct.pack, in bytes.
+	// maxIntSize is the size of the largest integer in struct.pack, in bytes.
 	maxIntSize = 32
-	// maxAlign is what '!' alone aligns to.
+	// maxAlign is the alignment that '!' sets without a number.
 	maxAlign = 8
 )
 
@@ -20,7 +20,7 @@ func (m *vm) structFunctions() library {
 	return library{"pack": m.structPack, "unpack": m.structUnpack, "size": m.structSize}
 }
 
-// layout reads a format of the struct library.
+// layout parses a format string of the struct library.
 type layout struct {
 	m     *vm
 	L     *lua.LState
@@ -53,8 +53,7 @@ func (f *layout) number(fallback int) int {
 	return n
 }
 
-// next returns the next option, its size in bytes and the padding before it at
-// position pos.
+// next returns the next option, its size in bytes, and the padding that it needs at position pos.
 func (f *layout) next(pos int) (opt byte, size, padding int) {
 	opt = f.text[0]
 	f.text = f.text[1:]
@@ -82,7 +81,7 @@ func (f *layout) next(pos int) (opt byte, size, padding int) {
 	return opt, size, (unit - pos&(unit-1)) & (unit - 1)
 }
 
-// control applies an option that stands for no data.
+// control applies an option that does not encode any data.
 func (f *layout) control(opt byte) {
 	switch opt {
 	case ' ':
@@ -101,8 +100,7 @@ func (f *layout) control(opt byte) {
 	}
 }
 
-// putInt appends the low bytes of u; an integer of more than 8 bytes is filled
-// with zeros, as the original shifts them in.
+// putInt appends the low size bytes of u. As in Redis, an integer of more than 8 bytes is padded with zeros.
 func (f *layout) putInt(out []byte, u uint64, size int) []byte {
 	var b [maxIntSize]byte
 	for i := range size {
@@ -126,7 +124,7 @@ func (f *layout) order() binary.AppendByteOrder {
 
 func (m *vm) structPack(L *lua.LState) int {
 	f := m.layout(L)
-	L.Push(lua.LNil) // a missing argument counts as nil
+	L.Push(lua.LNil) // A missing argument counts as nil.
 	var out []byte
 	arg := 2
 	for f.text != "" {
@@ -179,7 +177,7 @@ func (m *vm) packString(L *lua.LState, out []byte, opt byte, size, arg int) []by
 	return out
 }
 
-// getInt reads an integer; lower-case options are signed.
+// getInt decodes an integer. Lowercase options are signed.
 func (f *layout) getInt(b []byte, signed bool) float64 {
 	var u uint64
 	for i := range b {
@@ -192,7 +190,7 @@ func (f *layout) getInt(b []byte, signed bool) float64 {
 	if !signed {
 		return float64(u)
 	}
-	// For more than 8 bytes the original's shift count wraps around, as it does here.
+	// For more than 8 bytes, the shift count wraps around as it does in Redis.
 	if sign := ^uint64(0) << ((8*len(b) - 1) & 63); u&sign != 0 {
 		u |= sign
 	}
@@ -265,7 +263,7 @@ func (f *layout) bits(b []byte) (u uint64) {
 	return u
 }
 
-// takeSize removes the last value, which is the size of a "c0" field.
+// popSize removes the last decoded value, which is the size of a "c0" field.
 func (m *vm) popSize(L *lua.LState, out []lua.LValue) ([]lua.LValue, int) {
 	if len(out) == 0 {
 		m.fail(L, 1, "format 'c0' needs a previous size")

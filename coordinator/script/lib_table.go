@@ -116,7 +116,7 @@ func (m *vm) tabInsert(L *lua.LState) int {
 			t.Insert(pos, L.Get(3))
 			return 0
 		}
-		for i := end; i > pos; i-- { // a position below 1 moves all up, also the keys below 1
+		for i := end; i > pos; i-- { // A position below 1 shifts all elements up, including those with keys below 1.
 			m.chargeWork(L, 1)
 			t.RawSetInt(i, t.RawGet(lua.LNumber(i-1)))
 		}
@@ -139,7 +139,7 @@ func (m *vm) tabRemove(L *lua.LState) int {
 	L.Push(t.RawGetInt(pos))
 	if t.MaxN() == end {
 		if pos == end {
-			t.RawSetInt(end, lua.LNil) // Remove would leave the value in memory
+			t.RawSetInt(end, lua.LNil) // Remove alone would keep the value alive.
 		}
 		t.Remove(pos)
 		return 1
@@ -165,8 +165,8 @@ func (m *vm) tabSort(L *lua.LState) int {
 	return 0
 }
 
-// sorter is the quicksort of Lua 5.1: the same comparisons in the same order,
-// so that ties and inconsistent functions end as they do there.
+// sorter implements the quicksort of Lua 5.1. It makes the same comparisons in the same order, so that ties and
+// inconsistent comparison functions give the same results.
 type sorter struct {
 	m    *vm
 	L    *lua.LState
@@ -231,7 +231,7 @@ func (s *sorter) sort(lo, hi int) {
 	}
 }
 
-// partition splits around the element at mid and returns its final place.
+// partition partitions the range around the element at mid and returns that element's final index.
 func (s *sorter) partition(lo, hi, mid int) int {
 	pivot := s.get(mid)
 	s.swap(mid, hi-1)

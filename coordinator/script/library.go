@@ -11,24 +11,24 @@ import (
 // Library is a library of functions. It is immutable.
 type Library struct {
 	Name      string
-	Code      string     // with its first line
-	Functions []Function // in the order of their registration
+	Code      string     // including the shebang line
+	Functions []Function // in registration order
 
 	code atomic.Pointer[compiled] // nil until it is first needed
 }
 
-// Function is what a library says of one of its functions.
+// Function describes one function of a library.
 type Function struct {
 	Name        string
-	Description *string // nil: it has none
+	Description *string // nil if there is none
 	Flags       Flags
 
 	library *Library
 	index   int // in library.Functions
 }
 
-// NewLibrary returns a library that ReadLibrary has accepted before, on any node. It takes over functions. The code is
-// compiled when one of them is first called.
+// NewLibrary returns a library that ReadLibrary has already accepted, on any node. It takes ownership of functions. The
+// code is compiled when one of the functions is first called.
 func NewLibrary(name, code string, functions []Function) *Library {
 	l := &Library{Name: name, Code: code, Functions: functions}
 	for i := range functions {
@@ -49,7 +49,7 @@ func (l *Library) nameBytes() (n int) {
 	return n
 }
 
-// compile compiles the library and keeps the result. The error is a reply.Error.
+// compile compiles the library and caches the result. The error is a reply.Error.
 func (l *Library) compile() (*compiled, error) {
 	if code := l.code.Load(); code != nil {
 		return code, nil
@@ -61,24 +61,25 @@ func (l *Library) compile() (*compiled, error) {
 	return code, err
 }
 
-// loadSteps is how many instructions the code of a library may take to register its functions. Redis allows half a
-// second; this is about as much, and the same on every node.
+// loadSteps is how many instructions a library's code may execute to register its functions. It is roughly the half
+// second that Redis allows, but the same on every node.
 const loadSteps = 20_000_000
 
-// restoreSteps is loadSteps for all libraries of one FUNCTION RESTORE together.
+// restoreSteps is the combined instruction budget of all libraries in one FUNCTION RESTORE.
 const restoreSteps = 5 * loadSteps
 
 const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
 
 const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
-// ReadLibrary runs the code of a library to learn its functions, which may take half a second. The error is a reply.Error.
+// ReadLibrary runs the code of a library to discover its functions, which may take half a second. The error is a
+// reply.Error.
 func (e *Engine) ReadLibrary(code string) (*Library, error) {
 	budget := int64(loadSteps)
 	return e.readLibrary(code, &budget)
 }
 
-// readLibrary is ReadLibrary within a budget of instructions, from which it subtracts those that it uses.
+// readLibrary is like ReadLibrary, but subtracts the instructions that it uses from budget and fails if that runs out.
 func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if *budget <= 0 {
 		return nil, errLoadTimeout
@@ -87,7 +88,7 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := compileLibrary(code, anyChunk) // so it cannot reach what only functions may use
+	c, err := compileLibrary(code, anyChunk) // As anyChunk, the code cannot reach what only functions may use.
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +113,7 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	return l, nil
 }
 
-// compileLibrary compiles the code behind the first line. The error is a reply.Error.
+// compileLibrary compiles the code after the shebang line. The error is a reply.Error.
 func compileLibrary(code string, kind chunkKind) (*compiled, error) {
 	first, _, _ := strings.Cut(code, "\n")
 	c, err := compileChunk(code[len(first):], libraryName, kind)
@@ -122,7 +123,7 @@ func compileLibrary(code string, kind chunkKind) (*compiled, error) {
 	return c, nil
 }
 
-// LibraryName reads the first line of a library, such as "#!lua name=queue". The error is a reply.Error.
+// LibraryName returns the name in a library's shebang line, such as "#!lua name=queue". The error is a reply.Error.
 func LibraryName(code string) (name string, err error) {
 	if !strings.HasPrefix(code, "#!") {
 		return "", reply.Error("ERR Missing library metadata")
@@ -154,7 +155,7 @@ func LibraryName(code string) (name string, err error) {
 	return name, nil
 }
 
-// isName tells whether a library or a function may have this name.
+// isName reports whether s is a valid library or function name.
 func isName(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool {
 		return r != '_' && (r < '0' || r > '9') && (r|0x20 < 'a' || r|0x20 > 'z')

@@ -13,7 +13,7 @@ func libraryOf(locals, body string) string {
 	return "#!lua name=l\n" + locals + " redis.register_function('f', function(KEYS, ARGV) " + body + "\nend)"
 }
 
-// fcall calls the first function of a library, and returns its reply or why it was aborted.
+// fcall calls the first function of a library and returns its reply or its abort error.
 func fcall(e *Engine, l *Library, req Request) string {
 	var out reply.Writer
 	if req.Function = &l.Functions[0]; req.Caller == nil {
@@ -25,7 +25,7 @@ func fcall(e *Engine, l *Library, req Request) string {
 	return string(out.Buf)
 }
 
-// asFunction is eval for the body of a function.
+// asFunction is like eval, but runs body as a library function.
 func asFunction(t testing.TB, e *Engine, body string, req Request) string {
 	l, err := e.ReadLibrary(libraryOf("", body))
 	if err != nil {
@@ -34,7 +34,8 @@ func asFunction(t testing.TB, e *Engine, body string, req Request) string {
 	return fcall(e, l, req)
 }
 
-// TestVariablesOfLibraries: a function may keep its arguments, but not without bounds, and nothing of a call that was aborted.
+// A function may retain its arguments in library variables, but only up to a limit, and an aborted call resets those
+// variables.
 func TestLibraryVariables(t *testing.T) {
 	e := New(Options{})
 	l, err := e.ReadLibrary(libraryOf("local kept = {}", "kept[#kept+1] = ARGV redis.pcall(ARGV[1]) return #kept..kept[1][1]"))
@@ -52,11 +53,11 @@ func TestLibraryVariables(t *testing.T) {
 		}
 	}
 	if call("d", make([]byte, maxAllocated)...); !strings.Contains(call("e"), "1e") {
-		t.Error("it keeps more than maxAllocated")
+		t.Error("the library retains more than maxAllocated")
 	}
 }
 
-// TestArgumentsThatAreKept: wherever a function keeps an argument, that does not share the memory of the client's input.
+// An argument that a function retains, in any way, must not alias the client's input buffer.
 func TestRetainedArgumentsAreCopied(t *testing.T) {
 	for locals, body := range map[string]string{
 		"local a":                "a = a or ARGV[1] return a",

@@ -11,51 +11,48 @@ import (
 )
 
 const (
-	// checkEvery is how many Lua instructions pass between two looks at the
-	// kill flag and the budgets: some 20 µs.
+	// checkEvery is the number of Lua instructions, about 20 µs, between checks of the kill flag and the budgets.
 	checkEvery = 1024
-	// One instruction can scan a whole string or table, so the checks come more often when a run holds much data:
-	// after scanBytes divided by that amount of instructions, but at least minCheckEvery.
+	// One instruction can scan a whole string or table, so checks are more frequent when a run holds a lot of data. The
+	// interval is scanBytes divided by the bytes held, but at least minCheckEvery instructions.
 	scanBytes     = 64 << 20
 	minCheckEvery = 8
 	// bytesPerWork is how many allocated or scanned bytes count as one instruction.
 	bytesPerWork = 64
-	// bytesPerStep is what an instruction may allocate unseen, mostly: a table
-	// that gets its first field takes 2 KB in three instructions.
+	// bytesPerStep estimates how much an instruction can allocate without being charged. For example, a table that gets
+	// its first field takes 2 KB in three instructions.
 	bytesPerStep = 256
-	// countEvery is how many bytes may have been allocated before what is live
-	// is counted again.
+	// countEvery is how many bytes may be allocated before live memory is measured again.
 	countEvery = 64 << 20
-	// bigString is the length from which equal strings are told apart when
-	// live memory is counted.
+	// bigString is the length from which a string is counted only once, however many references to it there are.
 	bigString = 64
-	// Rough sizes in bytes of Go values that Lua values are made of.
+	// Approximate sizes, in bytes, of the Go values that represent Lua values.
 	sizeTable    = 128
 	sizeElement  = 16
 	sizeField    = 120
 	sizeFunction = 112
 	sizeUpvalue  = 64
 	sizeThread   = 32 << 10
-	// minElementValue is the least that a value in an array counts in addition to its slot.
+	// minElementValue is the minimum charge for a value in an array, in addition to its slot.
 	minElementValue = 20
 )
 
-// meter bounds a run's time and memory. The interpreter asks it at each
-// instruction, as its context.
+// meter bounds a run's time and memory. It is installed as the interpreter's context, which the interpreter consults at
+// each instruction.
 type meter struct {
 	vm         *vm
 	steps      uint64
-	nextCheck  uint64 // steps at which to look again
-	max        uint64 // steps allowed, 0 is no limit
-	charged    int    // bytes allocated since live memory was counted
-	live       int    // bytes live when last counted
-	built      int    // the part of charged that is known, not estimated from the steps
+	nextCheck  uint64 // the value of steps at the next check
+	max        uint64 // the limit on steps; 0 means no limit
+	charged    int    // bytes allocated since live memory was last measured
+	live       int    // live bytes at the last measurement
+	built      int    // the part of charged that is exact and not estimated from steps
 	input      int    // bytes of the code, the keys and the arguments
 	stride     int    // instructions between the last check and the next
-	stopReason error  // why the run ends; the script cannot catch it
+	stopReason error  // why the run is being terminated; the script cannot catch it
 }
 
-// The reasons for which a run is ended.
+// The reasons for terminating a run.
 var (
 	//lint:ignore ST1005 the text is Redis's
 	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
@@ -75,7 +72,7 @@ func (b *meter) reset(max uint64) {
 	b.charged, b.live, b.built, b.stopReason = 0, 0, 0, nil
 }
 
-// Done is called at every instruction; a closed channel ends the script.
+// Done is called at every instruction. Returning a closed channel terminates the script.
 func (b *meter) Done() <-chan struct{} {
 	b.steps++
 	if b.steps < b.nextCheck {
@@ -89,7 +86,7 @@ func (b *meter) check() <-chan struct{} {
 	case b.stopReason != nil:
 	case b.steps == 1:
 		b.schedule()
-		b.vm.L.Panic = b.vm.panic // PCall has set one that is not ours
+		b.vm.L.Panic = b.vm.panic // PCall has installed its own handler.
 	default:
 		executed := b.stride
 		b.schedule()
@@ -117,7 +114,7 @@ func (b *meter) schedule() {
 	b.nextCheck = b.steps + uint64(b.stride)
 }
 
-// end makes every further instruction fail.
+// terminate makes every further instruction fail.
 func (b *meter) terminate(reason error) {
 	if b.stopReason == nil {
 		b.stopReason = reason
@@ -125,7 +122,7 @@ func (b *meter) terminate(reason error) {
 	b.nextCheck = 0
 }
 
-// charge counts n allocated bytes and tells whether the run may go on.
+// charge counts n allocated bytes and reports whether the run may continue.
 func (b *meter) charge(n int) bool {
 	b.charged += n
 	limit := b.vm.engine.opts.MemoryLimit
@@ -141,7 +138,7 @@ func (b *meter) charge(n int) bool {
 	return b.stopReason == nil
 }
 
-// Err, Deadline and Value complete context.Context.
+// Err, Deadline and Value complete the implementation of context.Context.
 func (b *meter) Err() error {
 	if b.stopReason == nil {
 		return nil
@@ -155,9 +152,8 @@ func (b *meter) Value(any) any { return nil }
 
 var _ context.Context = (*meter)(nil)
 
-// charge counts memory that a library function is about to take, and raises an
-// error when it is too much. The memory also counts as work, so that a script
-// leaves its event loop before it fills a large buffer.
+// charge counts memory that a library function is about to allocate, and raises an error if that exceeds the limit. The
+// memory also counts as work, so that a script leaves its event loop before it fills a large buffer.
 func (m *vm) charge(L *lua.LState, n int) {
 	if m.built += n; n >= bytesPerWork {
 		m.chargeWork(L, n/bytesPerWork)
@@ -167,8 +163,7 @@ func (m *vm) charge(L *lua.LState, n int) {
 	}
 }
 
-// work counts n units of work outside the interpreter, such as steps of a
-// pattern match, as instructions.
+// chargeWork counts n units of work outside the interpreter, such as pattern matching steps, as instructions.
 func (m *vm) chargeWork(L *lua.LState, n int) {
 	m.steps += uint64(n)
 	if m.steps >= m.nextCheck && m.check() != nil {
@@ -176,10 +171,10 @@ func (m *vm) chargeWork(L *lua.LState, n int) {
 	}
 }
 
-// stop unwinds a run that has ended.
+// stop unwinds a run that has been terminated.
 func (m *vm) stop(L *lua.LState) { m.fail(L, 0, m.stopReason.Error()) }
 
-// census adds up what can be reached from the interpreter.
+// heapWalker adds up the size of everything that is reachable from the interpreter.
 type heapWalker struct {
 	m       *vm
 	limit   int
@@ -189,8 +184,7 @@ type heapWalker struct {
 	queue   []lua.LValue
 }
 
-// countLive returns the bytes that the script can still reach, or a number over
-// limit as soon as it is known to be larger.
+// countLive returns the number of bytes that the script can still reach. It stops early once the total exceeds limit.
 func (m *vm) countLive(limit int) int {
 	c := &heapWalker{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
 	for proxy, inner := range m.proxied {
@@ -258,7 +252,7 @@ func (c *heapWalker) visit(v lua.LValue) {
 	}
 }
 
-// code adds a prototype that loadstring has made. The script's own code is counted by the cache.
+// code adds a prototype that loadstring created. The script's own code is counted by the cache.
 func (c *heapWalker) code(p *lua.FunctionProto) {
 	if _, ok := c.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(c.m.chunk) {
 		return
@@ -292,9 +286,8 @@ func (c *heapWalker) table(t *lua.LTable) {
 	}
 }
 
-// stack adds the values on a thread's stack. The interpreter has no accessor
-// for it, but its debug interface reads locals by number relative to a frame,
-// also below the frame, until the stack ends.
+// stack adds the values on a thread's stack. The interpreter has no accessor for the stack, but its debug interface can
+// read locals by index in both directions from a frame, up to the ends of the stack.
 func (c *heapWalker) stack(L *lua.LState) {
 	frame, ok := L.GetStack(0)
 	if !ok {
@@ -316,7 +309,7 @@ func (c *heapWalker) stack(L *lua.LState) {
 	}
 }
 
-// local is GetLocal, with no name past either end of the stack.
+// local is like GetLocal, but returns an empty name past either end of the stack.
 func local(L *lua.LState, frame *lua.Debug, i int) (name string, v lua.LValue) {
 	defer func() {
 		if recover() != nil {

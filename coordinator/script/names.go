@@ -6,8 +6,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// varNames tells how a script's text spells what an error message is about:
-// by line and kind, the one spelling, or "" when the line has several.
+// varNames maps a line and a kind of operation to the source name of the operand, for use in error messages. The name
+// is "" if the line has several candidates.
 type varNames map[nameKey]string
 
 type nameKey struct {
@@ -24,7 +24,7 @@ func (v varNames) add(line int, kind byte, key, text string) {
 	v[k] = text
 }
 
-// describe spells a variable as Lua's messages do.
+// describe names a variable as Lua's error messages do.
 func (a *analysis) describe(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -45,7 +45,7 @@ func (a *analysis) describe(e ast.Expr) string {
 	return ""
 }
 
-// keyText is how gopher-lua's message shows a key.
+// keyText returns a key as it appears in gopher-lua's error messages.
 func keyText(e ast.Expr) string {
 	switch k := e.(type) {
 	case *ast.StringExpr:
@@ -56,7 +56,7 @@ func keyText(e ast.Expr) string {
 	return "?"
 }
 
-// nameCall records what a call calls.
+// nameCall records the name of the function that a call invokes.
 func (a *analysis) nameCall(e *ast.FuncCallExpr) {
 	if e.Func != nil {
 		a.varNames.add(e.Line(), 'c', "", a.describe(e.Func))

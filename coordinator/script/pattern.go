@@ -7,20 +7,19 @@ import (
 )
 
 const (
-	// maxCaptures is Lua's limit of captures in one pattern.
+	// maxCaptures is Lua's limit on the number of captures in one pattern.
 	maxCaptures = 32
-	// maxMatchDepth bounds the recursion of a match; each single-character item
-	// with '-' or '?' nests once.
+	// maxMatchDepth bounds the recursion depth of a match. Each single-character item with '-' or '?' adds one level.
 	maxMatchDepth = 20000
-	// workEvery is how many match steps are counted together.
+	// workEvery is how many match steps are charged at a time.
 	workEvery = 256
 
 	captureOpen     = -1
 	capturePosition = -2
 )
 
-// matcher matches one Lua pattern against one subject. Each step counts as an
-// instruction of the script, so explosive patterns end by its budget.
+// matcher matches one Lua pattern against one subject. Each step counts as an instruction of the script, so the
+// instruction budget stops patterns that backtrack excessively.
 type matcher struct {
 	m        *vm
 	L        *lua.LState
@@ -41,14 +40,14 @@ func (s *matcher) step() {
 	}
 }
 
-// scanned counts n bytes that one step has examined.
+// scanned charges for n bytes that one step has examined.
 func (s *matcher) scanned(n int) {
 	if n >= bytesPerWork {
 		s.m.chargeWork(s.L, n/8)
 	}
 }
 
-// patAt is the pattern's byte at p, 0 past its end.
+// patAt returns the pattern's byte at p, or 0 past its end.
 func (s *matcher) patAt(p int) byte {
 	if p < len(s.pat) {
 		return s.pat[p]
@@ -93,7 +92,7 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 func isHex(c byte) bool   { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
 func isPunct(c byte) bool { return '!' <= c && c <= '~' && !isAlpha(c) && !isDigit(c) }
 
-// inClass tells whether c is in the class that a letter names.
+// inClass reports whether c is in the character class that the letter class names.
 func inClass(c, class byte) bool {
 	var in bool
 	switch class | 0x20 {
@@ -126,7 +125,7 @@ func inClass(c, class byte) bool {
 	return in == (class&0x20 != 0)
 }
 
-// inSet tells whether c is in the set pat[p:end], brackets included.
+// inSet reports whether c is in the set pat[p:end], which includes the brackets.
 func (s *matcher) inSet(c byte, p, end int) bool {
 	s.scanned(end - p)
 	in := true
@@ -155,7 +154,7 @@ func (s *matcher) inSet(c byte, p, end int) bool {
 	return !in
 }
 
-// single tells whether the subject's byte at i matches the item pat[p:end].
+// single reports whether the subject's byte at i matches the item pat[p:end].
 func (s *matcher) single(i, p, end int) bool {
 	if i >= len(s.src) {
 		return false
@@ -235,7 +234,7 @@ func (s *matcher) special(p int) bool {
 	return c == 'b' || c == 'f' || isDigit(c)
 }
 
-// escape matches %b, %f and %1; it returns i < 0 if that fails.
+// escape matches %b, %f or a back reference such as %1. Its first result is negative if there is no match.
 func (s *matcher) escape(i, p int) (int, int) {
 	switch s.pat[p+1] {
 	case 'b':
@@ -344,7 +343,7 @@ func (s *matcher) close(i, p int) int {
 	return r
 }
 
-// again matches what an earlier capture matched.
+// backReference matches the text of an earlier capture.
 func (s *matcher) backReference(i int, digit byte) int {
 	l := int(digit) - '1'
 	if l < 0 || l >= s.level || s.capture[l].size == captureOpen {
@@ -377,7 +376,7 @@ func (s *matcher) captured(l, from, to int) lua.LValue {
 	}
 }
 
-// captures returns all captures; whole adds the match itself if there is none.
+// captures returns all captures. If there are none and whole is set, it returns the whole match.
 func (s *matcher) captures(from, to int, whole bool) []lua.LValue {
 	n := s.level
 	if n == 0 && whole {
@@ -390,11 +389,11 @@ func (s *matcher) captures(from, to int, whole bool) []lua.LValue {
 	return out
 }
 
-// maxSharedString is the length of the longest string whose parts share its memory.
+// maxSharedString is the length of the longest string whose substrings share its memory.
 const maxSharedString = 128
 
-// slice returns a part of a string. It copies a part of a long string, because a chain of ever shorter slices would
-// otherwise keep the whole string alive without being counted.
+// slice returns a substring. It copies the substrings of long strings, because a chain of ever shorter slices would
+// otherwise keep the whole string alive without being charged for it.
 func (m *vm) slice(L *lua.LState, s string, from, to int) lua.LString {
 	if len(s) <= maxSharedString || to-from == len(s) {
 		return lua.LString(s[from:to])

@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 )
 
-// pool has idle interpreters.
+// pool holds idle interpreters.
 type pool struct {
-	spare atomic.Pointer[vm] // one of them, to be had without a lock
+	spare atomic.Pointer[vm] // one idle interpreter that is available without locking
 	mu    sync.Mutex
 	idle  []*vm
 }
 
-// take returns an interpreter, nil if there is none.
+// get returns an idle interpreter, or nil if there is none.
 func (p *pool) get() *vm {
 	if m := p.spare.Swap(nil); m != nil {
 		return m
@@ -29,7 +29,7 @@ func (p *pool) get() *vm {
 	return m
 }
 
-// give takes an interpreter back unless its run left it in doubt.
+// put returns an interpreter to the pool. It closes the interpreter instead if that is tainted or the pool is full.
 func (p *pool) put(m *vm) {
 	if !m.tainted && p.spare.CompareAndSwap(nil, m) {
 		return
@@ -43,7 +43,7 @@ func (p *pool) put(m *vm) {
 	p.idle = append(p.idle, m)
 }
 
-// interpreter returns one for a function or a script, and the pool that it goes back to.
+// interpreter returns an interpreter for a function or a script, and the pool to return it to.
 func (e *Engine) interpreter(function bool) (*vm, *pool) {
 	p := &e.forScripts
 	if function {

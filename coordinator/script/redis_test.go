@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// server is a redis-server that a test started.
+// server is a redis-server that a test has started.
 type server struct {
 	t    testing.TB
 	addr string
@@ -27,9 +27,9 @@ func startRedis(t testing.TB) *server {
 	path, err := exec.LookPath("redis-server")
 	if err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("no redis-server, and TROUPE_REQUIRE_REDIS=1")
+			t.Fatal("redis-server is not installed, but TROUPE_REQUIRE_REDIS=1")
 		}
-		t.Skip("no redis-server to compare with")
+		t.Skip("redis-server is not installed")
 	}
 	ports, err := freeport.Find(1)
 	if err != nil {
@@ -49,11 +49,11 @@ func startRedis(t testing.TB) *server {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	t.Fatal("redis-server did not come up")
+	t.Fatal("redis-server did not start")
 	return nil
 }
 
-// conn is one connection to it, in one protocol version.
+// conn is a connection to a server, with a fixed RESP version.
 type conn struct {
 	t testing.TB
 	c net.Conn
@@ -120,7 +120,7 @@ func readReply(out []byte, r *bufio.Reader) ([]byte, error) {
 	return out, nil
 }
 
-// forwarder is a Caller that has a redis-server run the commands.
+// forwarder is a Caller that forwards commands to a redis-server.
 type forwarder struct{ conns map[uint8]*conn }
 
 func (s *server) forwarder() *forwarder {

@@ -6,25 +6,25 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// maxRegistered bounds the bytes of a library's names and descriptions of functions.
+// maxRegistered bounds the total size of the function names and descriptions in one library.
 const maxRegistered = 256 << 10
 
-// registry is what the code of a library has registered.
+// registry holds the functions that a library's code has registered.
 type registry struct {
 	functions []Function
-	callbacks []*lua.LFunction // as functions
+	callbacks []*lua.LFunction // in the order of functions
 	names     map[string]bool
 	bytes     int
 }
 
-// registration is the arguments of redis.register_function.
+// registration holds the arguments of redis.register_function.
 type registration struct {
 	Function
 	named    bool
 	callback *lua.LFunction
 }
 
-// register is redis.register_function.
+// register implements redis.register_function.
 func (h *host) register(L *lua.LState) int {
 	var r registration
 	reason := "wrong number of arguments to redis.register_function"
@@ -45,7 +45,7 @@ func (h *host) register(L *lua.LState) int {
 	return 0
 }
 
-// add adds a function. Like the methods of registration, it returns what is wrong, "" if nothing is.
+// add registers a function. Like the methods of registration, it returns an error message, or "" on success.
 func (all *registry) add(r *registration) (reason string) {
 	if all.bytes += len(r.Name); r.Description != nil {
 		all.bytes += len(*r.Description)
@@ -56,7 +56,7 @@ func (all *registry) add(r *registration) (reason string) {
 	case all.names[r.Name]:
 		return "Function already exists in the library"
 	case all.bytes > maxRegistered:
-		return "the names and descriptions of the library's functions are too long"
+		return "the function names and descriptions in the library are too long"
 	}
 	all.names[r.Name] = true
 	all.functions, all.callbacks = append(all.functions, r.Function), append(all.callbacks, r.callback)

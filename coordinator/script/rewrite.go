@@ -5,17 +5,17 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// The helpers that rewritten code calls. No identifier of a script can hold
-// their first byte, so no script can name or replace one.
+// The names of the helpers that rewritten code calls. Their first byte is illegal in Lua identifiers, so no script can
+// refer to them or replace them.
 const (
 	hidden            = "\x01"
 	helperConcat      = hidden + "concat" // a..b..c
-	helperNumber      = hidden + "number" // a bound of a numeric for
+	helperNumber      = hidden + "number" // a bound of a numeric for loop
 	helperKey         = hidden + "key"    // a computed key that is assigned to
-	helperCallDiscard = hidden + "do"     // redis.call whose result is not wanted
-	helperCallReturn  = hidden + "reply"  // redis.call whose result is the script's
-	helperStop        = hidden + "stop"   // a statement of a script that is debugged
-	hiddenTable       = hidden + "table"  // the table of such an assignment
+	helperCallDiscard = hidden + "do"     // a redis.call whose result is ignored
+	helperCallReturn  = hidden + "reply"  // a redis.call whose result the script returns
+	helperStop        = hidden + "stop"   // a statement in a script that is being debugged
+	hiddenTable       = hidden + "table"  // the table in an assignment with a computed key
 	hiddenSpare       = hidden + "spare"
 
 	helperMod       = hidden + "mod"       // a % b
@@ -24,17 +24,16 @@ const (
 	helperAllocated = hidden + "allocated" // a new table or closure that may be large
 )
 
-// maxConcat is how many operands one call of the helper takes: they all need a
-// register, of which a function has 200.
+// maxConcat is the most operands in one call of helperConcat. Each needs a register, and a function has 200.
 const maxConcat = 60
 
 type rewriter struct {
 	analysis
-	replies bool // a return statement here gives the script's reply
+	replies bool // A return statement at this point returns the script's reply.
 	stops   int  // calls of helperStop so far
 }
 
-// newRewriter returns the rewriter of one chunk. isLocalFunction is the result of syntax.Check.
+// newRewriter returns a rewriter for one chunk. The argument isLocalFunction is the result of syntax.Check.
 func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter {
 	return &rewriter{replies: kind == scriptChunk, analysis: analysis{
 		kind:       kind,
@@ -52,7 +51,7 @@ func newRewriter(name string, kind chunkKind, isLocalFunction []bool) *rewriter 
 	}}
 }
 
-// runtime returns what the code generator needs to know beside the rewritten chunk.
+// runtime returns what the code generator needs in addition to the rewritten chunk.
 func (w *rewriter) runtime() *codegen.Runtime {
 	return &codegen.Runtime{
 		HelperPrefix: hidden, Mod: helperMod, Pow: helperPow, Allocated: helperAllocated, ParseNumber: literalValue,
@@ -93,7 +92,7 @@ func call(helper string, line int, args ...ast.Expr) *ast.FuncCallExpr {
 	return c
 }
 
-// cell is the element that a boxed variable lives in.
+// cell returns the table element that holds a boxed variable.
 func cell(id *ast.IdentExpr) *ast.AttrGetExpr {
 	one := &ast.NumberExpr{Value: "1"}
 	one.SetLine(id.Line())
@@ -103,7 +102,7 @@ func cell(id *ast.IdentExpr) *ast.AttrGetExpr {
 	return get
 }
 
-// box is the table {e}.
+// box returns the table constructor {e}.
 func box(e ast.Expr, line int) ast.Expr {
 	switch v := e.(type) {
 	case nil:
@@ -120,7 +119,7 @@ func box(e ast.Expr, line int) ast.Expr {
 	return t
 }
 
-// boxes shadows those of names that need a box: local a = {a}.
+// boxes returns the statements that shadow each boxed name with its box: local a = {a}.
 func boxes(names []string, decls []*binding, line int) (out []ast.Stmt) {
 	for i, name := range names {
 		if decls[i].boxed() {
@@ -198,7 +197,7 @@ func (w *rewriter) appendLocal(out []ast.Stmt, s *ast.LocalAssignStmt) []ast.Stm
 		if decls[0].boxed() {
 			s.Exprs[0] = box(s.Exprs[0], line)
 		} else if _, ok := s.Exprs[0].(*ast.FunctionExpr); ok {
-			// A second name keeps the compiler from reading "local function".
+			// A second name keeps the compiler from treating this as "local function".
 			s.Names = []string{s.Names[0], hiddenSpare}
 		}
 		return append(out, s)
@@ -241,7 +240,7 @@ func (w *rewriter) body(f *ast.FunctionExpr, params []string) {
 	w.replies = replies
 }
 
-// bound rewrites a bound of a numeric for, which Lua converts from a string.
+// bound rewrites a bound of a numeric for loop, which Lua converts to a number if it is a string.
 func (w *rewriter) bound(e ast.Expr, which string) ast.Expr {
 	if e == nil {
 		return nil

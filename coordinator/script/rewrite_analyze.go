@@ -7,14 +7,14 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// maxSyntaxDepth bounds the nesting of a script's text, because passes over it
-// recurse. Lua itself allows 200 levels, but chains of operators of any length.
+// maxSyntaxDepth bounds the depth of a syntax tree, because the passes over it are recursive. Lua itself allows 200
+// levels of nesting, but operator chains of any length.
 const maxSyntaxDepth = 4000
 
-// reachSetmetatable has the globals through which a chunk can set a metatable.
+// reachSetmetatable lists the globals through which a chunk can set a metatable.
 var reachSetmetatable = []string{"setmetatable", "_G", "load", "loadstring"}
 
-// analysis finds out, before anything is rewritten, which name means what.
+// analysis resolves the names in a chunk before it is rewritten.
 type analysis struct {
 	kind chunkKind
 	scopes
@@ -22,15 +22,15 @@ type analysis struct {
 	uses       map[*ast.IdentExpr]*binding
 	decls      map[any][]*binding // by *ast statement or *ast.FunctionExpr
 	isLocal    []bool             // see syntax.Check
-	localCount int                // local statements met so far
+	localCount int                // the number of local statements seen so far
 	plain      map[*ast.LocalAssignStmt]bool
 	depth      int
-	varargs    bool                    // the main function uses "..."
-	outer      map[*ast.IdentExpr]bool // the name is an upvalue there
+	varargs    bool                    // The main function uses "...".
+	outer      map[*ast.IdentExpr]bool // the uses that refer to an upvalue
 	varNames   varNames
-	visible    map[ast.Stmt][]variable // the locals before each statement, if the chunk is debugged
+	visible    map[ast.Stmt][]variable // the locals in scope at each statement; only when debugging
 
-	// sequential has the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
+	// sequential holds the targets t[i] that a loop assigns in every iteration, where i counts up by one and t is
 	// declared outside the loop. Unless either variable is assigned, the table grows by one slot at a time.
 	sequential map[*ast.AttrGetExpr]bool
 	// metatables is set if tables may have metatables, because the chunk can reach setmetatable.
@@ -124,7 +124,7 @@ func (a *analysis) local(s *ast.LocalAssignStmt) {
 	}
 }
 
-// repeat: the condition sees the locals of the body.
+// repeat analyzes a repeat loop, whose condition can see the locals of its body.
 func (a *analysis) repeat(s *ast.RepeatStmt) {
 	mark := a.mark()
 	for _, inner := range s.Stmts {

@@ -7,17 +7,17 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// maxShownLocals is how many local variables of a function the debugger knows, the latest: each takes two registers
-// more, of which a function has 200.
+// maxShownLocals is how many of a function's most recent locals the debugger can see. Each needs two extra registers,
+// and a function has 200.
 const maxShownLocals = 32
 
-// variable is a local variable by its name.
+// variable is a local variable along with its name.
 type variable struct {
 	name string
 	*binding
 }
 
-// locals returns the variables of the present function that a statement here can name.
+// locals returns the variables of the current function that are in scope.
 func (s *scopes) locals() (visible []variable) {
 	for i := len(s.names) - 1; i >= 0 && s.bindings[i].fn == s.fn && len(visible) < maxShownLocals; i-- {
 		if !slices.ContainsFunc(visible, func(v variable) bool { return v.name == s.names[i] }) {
@@ -28,8 +28,9 @@ func (s *scopes) locals() (visible []variable) {
 	return visible
 }
 
-// stop returns the call that tells the debugger of a statement on a line: with the number of this call in the text, and
-// the names and values of the locals. It returns none if the chunk is not debugged.
+// stop returns the call that reports a statement on the given line to the debugger. Its arguments are the call's
+// sequence number in the chunk, and the names and values of the locals. It returns nil unless the chunk is being
+// debugged.
 func (w *rewriter) stop(line int, locals []variable) []ast.Stmt {
 	if w.kind != debugChunk {
 		return nil
@@ -49,7 +50,8 @@ func (w *rewriter) stop(line int, locals []variable) []ast.Stmt {
 	return []ast.Stmt{s}
 }
 
-// loop rewrites the body of a loop. The debugger stops at the loop's own line before each round, also if the body is empty.
+// loop rewrites the body of a loop. The debugger stops at the loop's own line before each iteration, even if the body
+// is empty.
 func (w *rewriter) loop(s ast.Stmt, body []ast.Stmt) []ast.Stmt {
 	var locals []variable
 	if len(body) > 0 {

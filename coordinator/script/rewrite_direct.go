@@ -6,9 +6,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// directNames are globals and library functions that scripts use much. As no
-// script can change them, rewritten code has them as upvalues; to read one as a
-// global goes through two or four tables.
+// directNames lists frequently used globals and library functions. No script can change them, so rewritten code
+// accesses them as upvalues. Reading one as a global would go through two or four tables.
 var directNames = [...]string{
 	"KEYS", "ARGV", nameCall, "redis.pcall", "redis.error_reply", "redis.status_reply", "redis.sha1hex",
 	"ipairs", "next", "pairs", "pcall", "select", "tonumber", "tostring", "type", "unpack",
@@ -21,11 +20,11 @@ var directNames = [...]string{
 
 const nameCall = "redis.call"
 
-// singleResult has those of directNames that are often called at the end of a table constructor and always return
-// exactly one value.
+// singleResult lists the directNames that are often called at the end of a table constructor and always return exactly
+// one value.
 var singleResult = []string{nameCall, "redis.pcall", "tonumber", "tostring", "math.floor", "math.ceil", "cjson.encode"}
 
-// returnsOneValue reports whether e, rewritten, is a call of a function in singleResult.
+// returnsOneValue reports whether the rewritten expression e is a call of a function in singleResult.
 func returnsOneValue(e ast.Expr) bool {
 	if c, ok := e.(*ast.FuncCallExpr); ok {
 		id, ok := c.Func.(*ast.IdentExpr)
@@ -34,8 +33,8 @@ func returnsOneValue(e ast.Expr) bool {
 	return false
 }
 
-// direct returns the upvalue that stands for a global or a field of one, or e. It also stands
-// for a local variable that is nothing else, as in: local call = redis.call.
+// direct returns the upvalue that replaces e if e is one of directNames, and e otherwise. It also replaces a local
+// variable that is only an alias, as in "local call = redis.call".
 func (w *rewriter) direct(e ast.Expr) ast.Expr {
 	name := w.directName(e)
 	if id, ok := e.(*ast.IdentExpr); ok && w.uses[id] != nil && !w.uses[id].assigned {
@@ -47,7 +46,7 @@ func (w *rewriter) direct(e ast.Expr) ast.Expr {
 	return ident(hidden+name, e.Line())
 }
 
-// directName returns which of directNames an expression spells, "" if none.
+// directName returns the entry of directNames that an expression refers to, or "" if there is none.
 func (a *analysis) directName(e ast.Expr) string {
 	name := ""
 	switch e := e.(type) {
@@ -68,7 +67,7 @@ func (a *analysis) directName(e ast.Expr) string {
 	return name
 }
 
-// replaceCall makes e, rewritten, call the helper if it is a redis.call.
+// replaceCall redirects the rewritten expression e to the helper if it is a call of redis.call.
 func replaceCall(e ast.Expr, helper string) {
 	c, ok := e.(*ast.FuncCallExpr)
 	if !ok {

@@ -12,7 +12,7 @@ func (w *rewriter) values(list []ast.Expr) {
 	}
 }
 
-// value rewrites an expression and returns what takes its place.
+// value rewrites an expression and returns its replacement.
 func (w *rewriter) value(e ast.Expr) ast.Expr {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -64,8 +64,7 @@ func (w *rewriter) operands(e ast.Expr) {
 	}
 }
 
-// concat turns a..b..c into a call, so that the result is counted and numbers
-// are written as Lua writes them.
+// concat turns a..b..c into a helper call, so that the result is charged for and numbers are formatted as in Lua.
 func (w *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	operand := func(e ast.Expr, n int) ast.Expr {
 		w.varNames.add(e.Line(), 'k', strconv.Itoa(n), w.describe(e))
@@ -85,7 +84,7 @@ func (w *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	return call(helperConcat, e.Line(), args...)
 }
 
-// single makes an expression yield exactly one value as a last argument.
+// single makes an expression yield exactly one value, even as a last argument.
 func single(e ast.Expr) ast.Expr {
 	switch v := e.(type) {
 	case *ast.FuncCallExpr:
@@ -116,8 +115,8 @@ func nilExpr(at ast.Expr) ast.Expr {
 	return n
 }
 
-// computed tells that a key may be any value, so that assigning to it may make
-// a table larger by much more than one element.
+// isComputedKey reports whether a key may have any value, so that assigning to it may grow a table by much more than
+// one element.
 func isComputedKey(key ast.Expr) bool {
 	switch key.(type) {
 	case *ast.StringExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr:
@@ -126,7 +125,7 @@ func isComputedKey(key ast.Expr) bool {
 	return !smallLiteral(key)
 }
 
-// grows tells whether the assignment to target needs the key helper.
+// mayGrowTable reports whether the assignment to target needs helperKey.
 func (w *rewriter) mayGrowTable(target *ast.AttrGetExpr) bool {
 	if !isComputedKey(target.Key) {
 		return false
@@ -140,7 +139,7 @@ func (w *rewriter) mayGrowTable(target *ast.AttrGetExpr) bool {
 	return !isAppend(target)
 }
 
-// isAppend recognizes t[#t+1].
+// isAppend reports whether target has the form t[#t+1].
 func isAppend(target *ast.AttrGetExpr) bool {
 	sum, ok := target.Key.(*ast.ArithmeticOpExpr)
 	if !ok || sum.Operator != "+" || !smallLiteral(sum.Rhs) {
@@ -155,7 +154,7 @@ func isAppend(target *ast.AttrGetExpr) bool {
 	return ok1 && ok2 && of.Value == obj.Value
 }
 
-// target rewrites what is assigned to.
+// target rewrites the target of an assignment.
 func (w *rewriter) target(e ast.Expr) ast.Expr {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -188,8 +187,8 @@ func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 	return block(s, first, s)
 }
 
-// assignMany evaluates everything into locals before it assigns anything: the
-// compiler would write a,b = b,a to a before it reads it for b.
+// assignMany rewrites a multiple assignment to evaluate everything into locals first. Otherwise, for a,b = b,a, the
+// compiler would overwrite a before reading it.
 func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 	line := s.Line()
 	var stmts []ast.Stmt
@@ -232,7 +231,7 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 	return block(s, stmts...)
 }
 
-// block is do ... end in the place of a statement.
+// block returns a do ... end block that replaces the statement at.
 func block(at ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
 	b := &ast.DoBlockStmt{Stmts: stmts}
 	b.SetLine(at.Line())
@@ -240,7 +239,7 @@ func block(at ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
 	return b
 }
 
-// hoist moves the table of an assignment into a local, to evaluate it once.
+// hoist moves the table of an assignment into a local, so that it is evaluated only once.
 func hoist(get *ast.AttrGetExpr) ast.Stmt {
 	local := &ast.LocalAssignStmt{
 		Names: []string{hiddenTable},

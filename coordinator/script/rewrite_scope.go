@@ -4,18 +4,18 @@ import "github.com/yuin/gopher-lua/ast"
 
 // binding is one local variable of a script.
 type binding struct {
-	fn       int // nesting depth of the function that declares it
+	fn       int // the nesting depth of the function that declares it
 	captured bool
 	assigned bool
 	used     bool
 	index    int // in scopes.bindings
 	shadowed *binding
-	alias    string // of directNames that it begins as, "" if of none
+	alias    string // the entry of directNames that it is initialized to, or ""
 }
 
-// boxed tells that closures and their outer function both see assignments to
-// the variable. gopher-lua detaches the two at every error that is raised, so
-// such a variable is kept in a one-element table, which both share.
+// boxed reports whether the variable is both captured by a closure and assigned. gopher-lua detaches closures from
+// their enclosing function whenever an error is raised, so such a variable is stored in a one-element table that both
+// share.
 func (b *binding) boxed() bool { return b != nil && b.captured && b.assigned }
 
 // scopes resolves names as the rewriter descends.
@@ -46,7 +46,7 @@ func (s *scopes) release(mark int) {
 // maxSmallIndex is the number of slots that gopher-lua gives to every array.
 const maxSmallIndex = 32
 
-// smallLiteral tells that e is a number literal too small to make a table large.
+// smallLiteral reports whether e is a number literal that is too small to make a table large.
 func smallLiteral(e ast.Expr) bool {
 	n, ok := e.(*ast.NumberExpr)
 	return ok && literalValue(n.Value) <= maxSmallIndex

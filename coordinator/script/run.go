@@ -9,22 +9,21 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Caller runs commands on behalf of one script. Call appends exactly one reply,
-// in the protocol version of w, or panics with an Abort to end the script.
-// args belong to the interpreter and are valid during the call only. Where wanted is
-// false the script only looks whether the reply is an error.
+// Caller runs commands on behalf of one script. Call appends exactly one reply in the protocol version of w, or panics
+// with an Abort to terminate the script. The interpreter owns args, which are valid only during the call. If replyUsed
+// is false, the script only checks whether the reply is an error.
 type Caller interface {
 	Call(args [][]byte, w *reply.Writer, replyUsed bool)
 }
 
-// ACLChecker is what a Caller implements to answer redis.acl_check_cmd: known
-// is false for a command that does not exist.
+// ACLChecker is implemented by a Caller that supports redis.acl_check_cmd. The result known is false for a command that
+// does not exist.
 type ACLChecker interface {
 	CheckACL(args [][]byte) (known, allowed bool)
 }
 
-// Abort is the panic with which a Caller ends the script at once. It passes
-// through Lua's pcall and is returned by Run.
+// Abort is the panic value with which a Caller terminates the script immediately. Lua's pcall cannot catch it, and Run
+// returns it.
 type Abort struct{ Reason error }
 
 func (a Abort) Error() string { return "script aborted: " + a.Reason.Error() }
@@ -32,25 +31,26 @@ func (a Abort) Error() string { return "script aborted: " + a.Reason.Error() }
 // Unwrap returns the Caller's reason.
 func (a Abort) Unwrap() error { return a.Reason }
 
-// Request is one EVAL or FCALL. It runs the Function, or else the Body, or else the cached script with this SHA.
+// Request is one EVAL or FCALL. It runs Function if that is set, otherwise Body if that is set, and otherwise the
+// cached script with the given SHA.
 type Request struct {
 	Function   *Function
 	SHA, Body  []byte
-	Keys, Args [][]byte // not to be changed during the run: its strings are theirs
+	Keys, Args [][]byte // must not be modified during the run, because Lua strings alias them
 	Caller     Caller
-	// ReadOnly is set for EVAL_RO and FCALL_RO. Run refuses scripts that declare writes; to
-	// refuse write commands is the Caller's.
+	// ReadOnly is set for EVAL_RO and FCALL_RO. Run rejects scripts that declare writes, while the Caller must reject
+	// write commands.
 	ReadOnly bool
-	// Seed starts math.random; 0 is the sequence of a fresh redis-server.
+	// Seed seeds math.random. Zero gives the sequence of a freshly started redis-server.
 	Seed uint32
-	// Kill ends the script soon after it becomes true. It may be nil.
+	// Kill terminates the script soon after it becomes true. It may be nil.
 	Kill *atomic.Bool
-	// MaxSteps overrides the Engine's when it is not 0.
+	// MaxSteps, if not 0, overrides Options.MaxSteps.
 	MaxSteps uint64
-	// OutOfSteps, if not nil, is the reason of the Abort that Run returns when
-	// the script takes more than MaxSteps; else that is an error reply.
+	// OutOfSteps, if not nil, is the reason in the Abort that Run returns when the script exceeds MaxSteps. If it is
+	// nil, the script gets an error reply instead.
 	OutOfSteps error
-	// OnEventLoop forbids compiling a long text. Run returns the Abort of OutOfSteps instead, which must be set.
+	// OnEventLoop forbids compiling a long text. Run then returns an Abort with OutOfSteps, which must be set.
 	OnEventLoop bool
 }
 
@@ -76,7 +76,7 @@ func (r *Request) mayCompile(size int) error {
 	return nil
 }
 
-// overrun is why a script that takes too many steps ends.
+// overrun returns the reason for terminating a script that has exceeded its budget.
 func (r *Request) overrun() error {
 	if r.OutOfSteps != nil {
 		return Abort{r.OutOfSteps}
@@ -88,13 +88,13 @@ func (r *Request) overrun() error {
 type run struct {
 	meter
 	req         *Request
-	resp        uint8  // protocol version of redis.call's replies
-	chunk       string // what positions in the messages of the running code begin with
+	resp        uint8  // the protocol version of the replies to redis.call
+	chunk       string // the chunk name of the running code
 	names       varNames
-	ownError    bool     // the error under way has a message of our own
-	errorPos    position // where it was raised
-	culprit     string   // type of the value it is about, "" if not known
-	nativeCalls int      // library functions that are calling back into Lua
+	ownError    bool     // The current error was raised by this package and needs no translation.
+	errorPos    position // where the current error was raised
+	culprit     string   // the type of the value that caused it, or "" if unknown
+	nativeCalls int      // the number of library functions that are calling back into Lua
 	random      rand48
 	threads     map[*lua.LState]*thread
 	args        [][]byte
@@ -118,7 +118,7 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 	return err
 }
 
-// runOn is Run with the code of the request and an interpreter.
+// runRequest is like Run, but uses this interpreter and the given compiled code.
 func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	name, flags := c.sha, c.flags
 	if f := req.Function; f != nil {
@@ -140,7 +140,7 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	return nil
 }
 
-// isAbort tells whether a run was ended by its Caller.
+// isAbort reports whether a run was terminated by its Caller.
 func isAbort(ended error) bool {
 	_, ok := ended.(Abort)
 	return ok
@@ -164,7 +164,7 @@ func (m *vm) begin(req *Request, c *compiled) {
 	m.random = newRand48(req.Seed)
 }
 
-// callScript runs a script, and leaves its result on the stack.
+// callScript runs a script and leaves its result on the stack.
 func (m *vm) callScript(c *compiled) error {
 	m.keys.fill(m.L, m.req.Keys)
 	m.argv.fill(m.L, m.req.Args)
@@ -175,13 +175,13 @@ func (m *vm) callScript(c *compiled) error {
 	return m.L.PCall(0, 1, nil)
 }
 
-// keptBytes is how large the buffers are that an interpreter keeps between runs.
+// maxRetainedBytes is the size of the largest buffer that an interpreter keeps between runs.
 const maxRetainedBytes = 64 << 10
 
-// finish lets go of everything that belonged to the run.
+// finish releases everything that belonged to the run.
 func (m *vm) finish() {
-	// A coroutine that has not ended may have left the interpreter in doubt, as
-	// may a run that was cut off, except by its Caller.
+	// An unfinished coroutine may have left the interpreter in an inconsistent state. So may a run that was terminated,
+	// unless its Caller did that.
 	if len(m.threads) > 0 || m.stopReason != nil && !isAbort(m.stopReason) {
 		m.tainted = true
 	}
@@ -206,7 +206,7 @@ func (m *vm) finish() {
 	}
 }
 
-// execute runs the script or function with this name, and appends its reply.
+// execute runs the named script or function and appends its reply.
 func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 	start := len(out.Buf)
 	defer func() {
@@ -235,23 +235,23 @@ func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
 	m.writeResult(result, out)
 }
 
-// broken records a panic inside the interpreter; the run ends and the
-// interpreter is not used again.
+// recordPanic records a panic inside the interpreter. It terminates the run and prevents reuse of the interpreter.
 func (m *vm) recordPanic() {
 	m.engine.recovered.Add(1)
 	m.tainted = true
 	m.terminate(errPanic)
 }
 
-// enter calls its first argument with the others, inside PCall.
+// trampolineCall reinstalls the error handler inside a PCall, and then calls its first argument with the remaining
+// ones.
 func (m *vm) trampolineCall(L *lua.LState) int {
 	L.Panic = m.panic
 	L.Call(L.GetTop()-1, lua.MultRet)
 	return L.GetTop()
 }
 
-// panicked raises the error on top of the stack. The interpreter would write a
-// trace of the stack, in time quadratic in its depth, if there were none.
+// onLuaError raises the error on top of the stack. It supplies a dummy stack trace, because the interpreter would
+// otherwise build one in time quadratic in the stack depth.
 func (m *vm) onLuaError(L *lua.LState) {
 	if !m.ownError {
 		m.errorPos = m.origin(L)
@@ -260,7 +260,7 @@ func (m *vm) onLuaError(L *lua.LState) {
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: L.Get(-1), StackTrace: "none"})
 }
 
-// caught returns the value of an error that PCall or Resume has stopped.
+// errorValue returns the Lua value of an error that PCall or Resume has caught.
 func (m *vm) errorValue(err error) lua.LValue {
 	own := m.ownError
 	m.ownError = false
@@ -279,7 +279,7 @@ func (m *vm) errorValue(err error) lua.LValue {
 	return api.Object
 }
 
-// replyError appends an error that the script or function with this name did not catch.
+// replyError appends the reply for an error that the named script or function did not catch.
 func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 	text := m.errorText(v)
 	if at := m.errorPos; at.known {
@@ -288,7 +288,7 @@ func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
 	out.Error(reply.Error(oneLine(text)))
 }
 
-// errorText returns the value of an error as a Redis error, with its code.
+// errorText formats an error value as a Redis error, including its error code.
 func (m *vm) errorText(v lua.LValue) string {
 	t, ok := v.(*lua.LTable)
 	if !ok {

@@ -10,11 +10,11 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// fake is a Caller that knows a few commands.
+// fake is a Caller that implements a few commands.
 type fake struct {
 	calls []string
 	abort error
-	tame  bool // does not do as badly as the script says
+	tame  bool // Ignore the commands that make the Caller misbehave.
 }
 
 func (f *fake) Call(args [][]byte, w *reply.Writer, _ bool) {
@@ -31,7 +31,7 @@ func (f *fake) Call(args [][]byte, w *reply.Writer, _ bool) {
 		panic("caller's defect")
 	case "set":
 		w.OK()
-	case "raw": // a reply given by the script
+	case "raw": // The script supplies the reply.
 		w.Raw(args[1])
 	case "echo":
 		w.Bulk(args[1])
@@ -155,7 +155,7 @@ func TestMemoryLimit(t *testing.T) {
 			t.Errorf("%s: %.200q", body, got)
 		}
 	}
-	// What lives is what counts, not what was made.
+	// Only live memory counts, not total allocation.
 	for _, body := range []string{
 		"local s for i=1,300 do s=string.rep('x',1e6) end return #s",
 		"local s=string.rep('x',1e6) local t={} for i=1,1000 do t[i]=s end return #t[1000]",

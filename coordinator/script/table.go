@@ -75,7 +75,7 @@ func trimArray(t *lua.LTable, n int) {
 	}
 }
 
-// nextEntry is LTable.Next for a table whose array may have become shorter since it returned k.
+// nextEntry is like LTable.Next, but tolerates an array that has shrunk since k was returned.
 func nextEntry(t *lua.LTable, k lua.LValue) (key, value lua.LValue) {
 	if size := len(*arrayOf(t)); arrayIndex(k) > size {
 		if k = lua.LNil; size > 0 {

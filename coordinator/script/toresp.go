@@ -8,19 +8,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// maxResultDepth is how deep a result may nest: Redis runs out of its Lua stack
-// there.
+// maxResultDepth is the deepest nesting of a result. Redis overflows its Lua stack at that depth.
 const maxResultDepth = 7990
 
-// result writes a script's result as a reply.
+// resultWriter converts a script's result to a reply.
 type resultWriter struct {
 	m     *vm
 	out   *reply.Writer
 	start int
 }
 
-// writeResult appends the reply for what a script returned. A result that is
-// larger than the memory limit becomes an error.
+// writeResult appends the reply for a script's return value. A result that exceeds the memory limit becomes an error.
 func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
 	if v == m.rawReply {
 		out.Raw(m.callReply.Buf)
@@ -38,7 +36,7 @@ func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
 	}
 }
 
-// allowed tells whether the run may write more.
+// withinLimits charges for converting v and reports whether the conversion may continue.
 func (r *resultWriter) withinLimits(v lua.LValue) bool {
 	size := 0
 	switch v := v.(type) {
@@ -54,7 +52,7 @@ func (r *resultWriter) withinLimits(v lua.LValue) bool {
 	return r.m.stopReason == nil && !r.out.Exceeded() && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
 }
 
-// value appends one value; false ends the conversion.
+// value appends one value. It returns false if the conversion must stop.
 func (r *resultWriter) value(v lua.LValue, depth int) bool {
 	if !r.withinLimits(v) {
 		return false
@@ -114,7 +112,7 @@ func (r *resultWriter) table(t *lua.LTable, depth int) bool {
 	return r.array(t, depth)
 }
 
-// double appends {double=}. Redis 7.0 shows the sign of NaN.
+// double appends the reply for a {double=...} table. Like Redis 7.0, it shows the sign of NaN.
 func (r *resultWriter) double(f float64) {
 	switch {
 	case f == f || !math.Signbit(f):
@@ -126,7 +124,7 @@ func (r *resultWriter) double(f float64) {
 	}
 }
 
-// verbatim appends {format=, string=}; Redis pads or cuts the format to three
+// verbatim appends the reply for a {format=..., string=...} table. Like Redis, it pads or truncates the format to three
 // characters.
 func (r *resultWriter) verbatim(t *lua.LTable) bool {
 	format, ok1 := t.RawGetString("format").(lua.LString)
@@ -179,7 +177,7 @@ func (r *resultWriter) array(t *lua.LTable, depth int) bool {
 	return true
 }
 
-// spaced replaces line breaks, which would end a status early.
+// replaceNewlines replaces line breaks with spaces, because they would end a status reply early.
 func replaceNewlines(s string) string {
 	if !strings.ContainsAny(s, "\r\n") {
 		return s

@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// appendNumber writes a number as Lua's "%.14g" does.
+// appendNumber formats a number as Lua does, with "%.14g".
 func appendNumber(dst []byte, f float64) []byte {
 	if i := int64(f); float64(i) == f && -1e14 < f && f < 1e14 && !(i == 0 && math.Signbit(f)) {
 		return strconv.AppendInt(dst, i, 10)
@@ -16,7 +16,7 @@ func appendNumber(dst []byte, f float64) []byte {
 	return appendG(dst, f, 14, false)
 }
 
-// appendG writes f as C's "%.<prec>g"; keep retains trailing zeros ("%#g").
+// appendG formats f like C's "%.<prec>g". If keep is set, it retains trailing zeros, like "%#g".
 func appendG(dst []byte, f float64, prec int, keep bool) []byte {
 	if out, ok := appendSpecial(dst, f); ok {
 		return out
@@ -43,7 +43,7 @@ func appendG(dst []byte, f float64, prec int, keep bool) []byte {
 	return append(dst, out...)
 }
 
-// appendSpecial writes infinities and NaN, with the sign that C shows.
+// appendSpecial formats infinities and NaN with the sign that C shows. It returns false for any other number.
 func appendSpecial(dst []byte, f float64) ([]byte, bool) {
 	switch {
 	case math.IsInf(f, 1):
@@ -71,7 +71,7 @@ func trimZeros(b []byte) []byte {
 	return b
 }
 
-// appendExponent writes at least two digits, as C does.
+// appendExponent appends an exponent with at least two digits, as C does.
 func appendExponent(dst []byte, exp int) []byte {
 	sign := byte('+')
 	if exp < 0 {
@@ -84,7 +84,7 @@ func appendExponent(dst []byte, exp int) []byte {
 	return strconv.AppendInt(dst, int64(exp), 10)
 }
 
-// isSpace is C's isspace.
+// isSpace behaves like C's isspace.
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
 
 func trimSpace(s string) string {
@@ -105,8 +105,8 @@ func cString(s string) string {
 	return s
 }
 
-// parseNumber reads a number as Lua's tonumber does: what C's strtod accepts,
-// with white space around it.
+// parseNumber parses a number as Lua's tonumber does. It accepts what C's strtod accepts, with optional surrounding
+// white space.
 func parseNumber(s string) (float64, bool) {
 	s = trimSpace(cString(s))
 	if s == "" || strings.IndexByte(s, '_') >= 0 && s[len(s)-1] != ')' {
@@ -126,7 +126,7 @@ func parseNumber(s string) (float64, bool) {
 	return parseSpecial(s)
 }
 
-// parseHex reads 0x1F and 0x1.8p3.
+// parseHex parses hexadecimal numbers such as 0x1F and 0x1.8p3.
 func parseHex(s string) (float64, bool) {
 	digits, negative := strings.CutPrefix(s, "-")
 	if !negative {
@@ -176,7 +176,7 @@ func parseSpecial(s string) (float64, bool) {
 	return math.Copysign(math.Float64frombits(bits), sign), true
 }
 
-// toNumber is lua_tonumber: numbers and strings that read as one.
+// toNumber behaves like lua_tonumber, which accepts numbers and numeric strings.
 func toNumber(v lua.LValue) (float64, bool) {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -187,7 +187,7 @@ func toNumber(v lua.LValue) (float64, bool) {
 	return 0, false
 }
 
-// toText is lua_tolstring: strings, and numbers as text.
+// toText behaves like lua_tolstring, which accepts strings and numbers.
 func toText(v lua.LValue) (string, bool) {
 	switch v := v.(type) {
 	case lua.LString:
@@ -199,8 +199,8 @@ func toText(v lua.LValue) (string, bool) {
 	return "", false
 }
 
-// truncate is C's cast of a double to a 64-bit integer on x86-64, where what
-// does not fit is the smallest integer.
+// truncate behaves like C's cast of a double to a 64-bit integer on x86-64, which yields the smallest integer for
+// values that do not fit.
 func truncate(f float64) int64 {
 	if f >= -(1<<63) && f < 1<<63 {
 		return int64(f)
@@ -208,7 +208,7 @@ func truncate(f float64) int64 {
 	return math.MinInt64
 }
 
-// appendArg writes a number as redis.call passes it, "%.17g".
+// appendArg formats a number as redis.call passes it to a command, with "%.17g".
 func appendArg(dst []byte, f float64) []byte {
 	if i := int64(f); float64(i) == f && -1e17 < f && f < 1e17 && !(i == 0 && math.Signbit(f)) {
 		return strconv.AppendInt(dst, i, 10)

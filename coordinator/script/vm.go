@@ -8,13 +8,13 @@ import (
 
 // Sizes of an interpreter's stacks.
 const (
-	// callDepth is how deep calls may nest; Lua 5.1 allows 20,000.
+	// callDepth is the deepest nesting of calls. Lua 5.1 allows 20,000.
 	callDepth = 20000
 	// coroutineDepth is callDepth for coroutines, each of which has a stack of
 	// its own.
 	coroutineDepth = 220
-	// registerStart, registerStep and registerMax are the values on the stack:
-	// at first, to grow by, and at most (16 bytes each).
+	// registerStart, registerStep and registerMax are the initial size, the growth increment and the maximum size of
+	// the value stack, in values of 16 bytes.
 	registerStart = 4096
 	registerStep  = 16384
 	registerMax   = 512 << 10
@@ -31,25 +31,25 @@ type vm struct {
 	engine      *Engine
 	L           *lua.LState
 	globals     *lua.LTable // the proxy that scripts see as _G
-	realGlobals *lua.LTable // the globals themselves
-	// contents maps each read-only proxy to the table it stands for.
+	realGlobals *lua.LTable // the real globals behind that proxy
+	// proxied maps each read-only proxy to the table behind it.
 	proxied    map[*lua.LTable]*lua.LTable
 	stringMeta *lua.LTable // proxy of the metatable of strings
 	helpers    map[string]*lua.Upvalue
 	json       *jsonConfig
 	null       *lua.LUserData // cjson.null
-	rawReply   *lua.LUserData // stands for m.answer as a script's result
+	rawReply   *lua.LUserData // a sentinel result that means m.callReply is the script's reply
 	trampoline *lua.LFunction
-	panic      func(*lua.LState) // panicked
+	panic      func(*lua.LState) // the method value of onLuaError
 	iterators  struct{ array, next *lua.LFunction }
 	keys, argv *argTable
-	last       struct { // the script of the last run
+	last       struct { // the most recently run script
 		script *compiled
 		main   *lua.LFunction
 	}
-	host    *host // nil: it runs scripts, not functions
+	host    *host // nil if it runs scripts instead of functions
 	tainted bool
-	numbers []lua.LNumber // the unused part of the current block, see number
+	numbers []lua.LNumber // the unused part of the current block; see number
 }
 
 type library map[string]lua.LGFunction
@@ -148,9 +148,8 @@ func (m *vm) table(functions library) *lua.LTable {
 	return t
 }
 
-// openStrings sets the metatable of strings. Its arithmetic is not Lua's, but
-// gopher-lua converts strings to numbers by other rules than Lua and asks here
-// first. Scripts see only __index.
+// openStrings sets the metatable of strings. Unlike in Lua, it has arithmetic metamethods: gopher-lua converts strings
+// to numbers by different rules than Lua, but consults the metatable first. Scripts see only __index.
 func (m *vm) openStrings() {
 	real := m.L.CreateTable(0, 8)
 	strings := m.realGlobals.RawGetString("string")
@@ -165,10 +164,10 @@ func (m *vm) openStrings() {
 	m.stringMeta = m.protect(shown)
 }
 
-// shownMeta is the field of a proxy's metatable that scripts see in its place.
+// visibleMetaField is the field of a proxy's metatable that holds the metatable that scripts see.
 const visibleMetaField = "shown"
 
-// protect returns a table that reads as t and cannot be written.
+// protect returns a read-only proxy for t.
 func (m *vm) protect(t *lua.LTable) *lua.LTable {
 	proxy := m.L.CreateTable(0, 0)
 	meta := m.L.CreateTable(0, 2)
@@ -186,7 +185,7 @@ func (m *vm) refuseWrite(L *lua.LState) int {
 
 const readonlyTable = "Attempt to modify a readonly table"
 
-// failUnknown makes it an error to read a global that t does not have.
+// rejectUnknownFields makes it an error to read a field that t does not have, as for an undefined global.
 func (m *vm) rejectUnknownFields(t *lua.LTable) {
 	meta := m.L.CreateTable(0, 1)
 	meta.RawSetString("__index", m.L.NewFunction(m.unknownGlobal))
@@ -205,8 +204,7 @@ func (m *vm) unknownGlobal(L *lua.LState) int {
 	return 0
 }
 
-// reading returns the table whose elements t has: t itself, or what it is a
-// proxy of.
+// unwrap returns the table behind t if t is a proxy, and t itself otherwise.
 func (m *vm) unwrap(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
@@ -217,7 +215,7 @@ func (m *vm) unwrap(t *lua.LTable) *lua.LTable {
 	return t
 }
 
-// writing raises an error if t is read-only.
+// checkWritable raises an error if t is read-only.
 func (m *vm) checkWritable(L *lua.LState, t *lua.LTable) {
 	if t.Metatable == lua.LNil {
 		return
@@ -227,7 +225,7 @@ func (m *vm) checkWritable(L *lua.LState, t *lua.LTable) {
 	}
 }
 
-// function makes a callable of a prototype, with the helpers it uses.
+// function creates a closure from a prototype and binds the helpers that it uses.
 func (m *vm) function(proto *lua.FunctionProto) *lua.LFunction {
 	fn := m.L.NewFunctionFromProto(proto)
 	fn.Env = m.globals

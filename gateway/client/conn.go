@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// Bounds on a reply: the server is under test and may announce anything.
+// Limits on a reply. The server is not trusted and may announce any length.
 const (
-	maxBulkBytes = 64 << 20 // the largest reply of any case is a few MiB
+	maxBulkBytes = 64 << 20 // the largest reply in the tests is a few MiB
 	maxElems     = 4 << 20
-	maxDepth     = 64 // deeper than any reply that Redis can make
+	maxDepth     = 64 // deeper than any reply that Redis produces
 )
 
 // Conn is one client connection. It is not safe for concurrent use.
@@ -34,7 +34,7 @@ func Dial(addr string, timeout time.Duration) (*Conn, error) {
 	return NewConn(c), nil
 }
 
-// Over returns a client on a connection that is open.
+// NewConn returns a client that uses an established connection.
 func NewConn(c net.Conn) *Conn { return &Conn{net: c, in: bufio.NewReader(c)} }
 
 // Close closes the connection.
@@ -45,13 +45,13 @@ func (c *Conn) Send(args ...[]byte) error {
 	return c.SendRaw(Command(args...))
 }
 
-// SendRaw writes bytes as they are.
+// SendRaw writes bytes without encoding them.
 func (c *Conn) SendRaw(b []byte) error {
 	_, err := c.net.Write(b)
 	return err
 }
 
-// Do sends one command of strings and reads its reply.
+// Do sends one command and reads its reply.
 func (c *Conn) Do(timeout time.Duration, args ...string) (Value, error) {
 	raw := make([][]byte, len(args))
 	for i, a := range args {
@@ -63,7 +63,8 @@ func (c *Conn) Do(timeout time.Duration, args ...string) (Value, error) {
 	return c.Read(timeout)
 }
 
-// Read reads one reply. The error is net.Error with Timeout() when none came in time, io.EOF when the server closed.
+// Read reads one reply. It returns a net.Error with Timeout set if no reply arrives in time, and io.EOF if the server
+// has closed the connection.
 func (c *Conn) Read(timeout time.Duration) (Value, error) {
 	if err := c.net.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return Value{}, err
@@ -71,7 +72,7 @@ func (c *Conn) Read(timeout time.Duration) (Value, error) {
 	return c.read(0)
 }
 
-// Ready tells whether a byte of a reply (or the end of the stream) arrives within wait.
+// Ready reports whether part of a reply, or the end of the stream, arrives within wait.
 func (c *Conn) Ready(wait time.Duration) bool {
 	if err := c.net.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return true
@@ -114,7 +115,7 @@ func (c *Conn) read(depth int) (Value, error) {
 	case Array, Map, Set, Push, Attribute:
 		return c.readAggregate(v, line[1:], depth)
 	}
-	return Value{}, fmt.Errorf("reply begins with %q", line)
+	return Value{}, fmt.Errorf("unknown reply type in %q", line)
 }
 
 func (c *Conn) readBlob(v Value, count []byte) (Value, error) {
@@ -156,11 +157,11 @@ func (c *Conn) readAggregate(v Value, count []byte, depth int) (Value, error) {
 	return v, nil
 }
 
-// length parses an announced count: -1 is nil, anything below or beyond most is a defect of the server.
+// parseLength parses an announced length. -1 means nil, and anything lower or above limit is an error.
 func parseLength(b []byte, limit int) (int, error) {
 	n, err := strconv.Atoi(string(b))
 	if err != nil || n < -1 || n > limit {
-		return 0, fmt.Errorf("reply announces length %q", b)
+		return 0, fmt.Errorf("invalid length %q in reply", b)
 	}
 	return n, nil
 }
@@ -176,8 +177,8 @@ func (c *Conn) readLine() ([]byte, error) {
 	return line[:len(line)-2], nil
 }
 
-// Snapshot reads the answer to SYNC: it returns the RDB file and its size. It calls alive with each sign of life before that. No
-// read waits for longer than timeout.
+// Snapshot reads the reply to SYNC and returns the RDB file and its size. It calls alive for each keepalive that
+// precedes the file. timeout applies to each read.
 func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, size int64, err error) {
 	in := bufio.NewReader(timeoutReader{c, timeout})
 	line, err := in.ReadSlice('\n')
@@ -193,7 +194,7 @@ func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, si
 	return io.LimitReader(in, size), size, nil
 }
 
-// patient reads from a connection with a timeout for each read.
+// timeoutReader reads from a connection with a timeout for each read.
 type timeoutReader struct {
 	c       *Conn
 	timeout time.Duration

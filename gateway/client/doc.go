@@ -1,7 +1,8 @@
-// Package wire is the client end of RESP2 and RESP3 for differential tests.
+// Package client is a minimal RESP2 and RESP3 client. The command line, the console, import checks and the differential
+// tests use it.
 //
-// Ordinary clients turn replies into Go values and so lose what a byte-exact comparison needs: whether a nil was "$-1",
-// "*-1" or "_", whether a number came as ":", "," or a bulk string, whether a hash came as a map or as a flat array.
-// A Value keeps the type byte of every node, and Format writes it as indented text that people can read in a golden file
-// and that differs whenever the bytes on the wire differ in meaning.
+// Ordinary clients convert replies to Go values and lose what a byte-exact comparison needs: whether a nil was "$-1",
+// "*-1" or "_", whether a number arrived as ":", "," or a bulk string, and whether a hash arrived as a map or a flat
+// array. A Value keeps the type byte of every element. Format renders it as indented text that is readable in a golden
+// file and that differs whenever the wire bytes differ in meaning.
 package client

@@ -26,10 +26,11 @@ const (
 	Attribute = '|'
 )
 
-// Value is one reply as it stood on the wire.
+// Value is one reply as it appeared on the wire.
 //
-// Text holds a scalar's bytes, without framing. Elems holds an aggregate's children; a Map has 2n of them (key, value,
-// key, value), and an Attribute has its 2n pairs followed by the reply that it describes. Nil marks "$-1" and "*-1".
+// Text holds a scalar's bytes, without framing. Elems holds an aggregate's children. A Map with n entries has 2n of
+// them (key, value, key, value), and an Attribute has those 2n followed by the reply that it describes. Nil marks "$-1"
+// and "*-1".
 type Value struct {
 	Kind  byte
 	Text  []byte
@@ -37,7 +38,7 @@ type Value struct {
 	Nil   bool
 }
 
-// IsAggregate tells whether the value has children rather than text.
+// IsAggregate reports whether the value has children rather than text.
 func (v Value) IsAggregate() bool {
 	switch v.Kind {
 	case Array, Map, Set, Push, Attribute:
@@ -46,11 +47,11 @@ func (v Value) IsAggregate() bool {
 	return false
 }
 
-// maxShownBytes is how much of a string a golden file shows: longer ones are named by length and digest, so that a
-// one-megabyte reply stays one line.
+// maxShownBytes is the longest string that is shown in full. Longer ones are shown by length and digest, so that a
+// one-megabyte reply stays on one line.
 const maxShownBytes = 300
 
-// Format writes v as lines joined by "\n", children indented by two spaces a level, without a final newline.
+// Format renders v as lines joined by "\n", without a final newline. Children are indented by two spaces per level.
 func (v Value) Format() string {
 	var b strings.Builder
 	v.format(&b, "")
@@ -82,10 +83,10 @@ func (v Value) format(b *strings.Builder, indent string) {
 	}
 }
 
-// maxLineBytes is how wide an aggregate of scalars may be to stand on one line.
+// maxLineBytes is the maximum width of an aggregate of scalars that is rendered on one line.
 const maxLineBytes = 100
 
-// oneLine writes the children as " [a b c]" when all are scalars and short.
+// oneLine renders the children as " [a b c]" if they are all scalars and fit on one line.
 func (v Value) oneLine() (string, bool) {
 	if len(v.Elems) == 0 {
 		return "", true
@@ -115,7 +116,8 @@ func (v Value) scalar() string {
 	}
 }
 
-// Quote writes b in double quotes with redis-cli's escapes; a long string becomes its start, length and SHA-1.
+// Quote returns b in double quotes with redis-cli's escapes. A long string is abbreviated to its start, length and
+// SHA-1.
 func Quote(b []byte) string {
 	return shorten(b, `"`+escape(b)+`"`)
 }

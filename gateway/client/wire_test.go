@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// serve gives a connection whose other end has sent input and closed.
+// serve returns a connection whose peer has sent input and then closed.
 func serve(t *testing.T, input string) *Conn {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// shortageAgain is how often the log hears that connections have to wait.
+// acceptLogInterval is the minimum time between two warnings from an AcceptErrorLog.
 const acceptLogInterval = time.Minute
 
-// Shortage tells the log that the process or the system is out of what a new connection
-// needs, which is files above all.
+// AcceptErrorLog logs, with rate limiting, that connections cannot be accepted for lack of resources, usually file
+// descriptors. The zero value is ready for concurrent use.
 type AcceptErrorLog struct{ lastLogged atomic.Int64 } // Unix nanoseconds
 
-// Tell warns that a listener rests, unless that was said a short while ago.
+// Report logs a warning about err, unless one was logged within acceptLogInterval.
 func (s *AcceptErrorLog) Report(err error) {
 	now, before := time.Now().UnixNano(), s.lastLogged.Load()
 	if now-before >= int64(acceptLogInterval) && s.lastLogged.CompareAndSwap(before, now) {
-		slog.Warn("new connections wait until others have ended: is `ulimit -n` too low?", "error", err)
+		slog.Warn("cannot accept new connections; check `ulimit -n`", "error", err)
 	}
 }

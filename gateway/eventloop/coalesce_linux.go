@@ -1,10 +1,11 @@
 package eventloop
 
-// maxGathered is from how many events on a turn ends without looking for more.
+// maxCoalescedEvents is the number of handled events at which an iteration stops polling for more.
 const maxCoalescedEvents = 12
 
-// gather is called when a turn has handled its events. If the turn is about to send to other nodes, clients get their replies first,
-// and what has come by then is a part of the same turn: fewer messages go between nodes. It returns how many events it has found.
+// pollMore is called when an iteration has handled its events. If the iteration is about to send to other nodes,
+// pollMore first flushes client replies and then polls again. Commands that have arrived in the meantime join the same
+// iteration, which reduces the number of messages between nodes. It returns the number of new events.
 func (l *loop) pollMore(handled int) int {
 	worker, ok := l.worker.(Coalescer)
 	if !ok || handled >= maxCoalescedEvents || len(l.pending.conns) > 0 || l.stopping {

@@ -2,7 +2,8 @@ package eventloop
 
 import "testing"
 
-// sender is a worker that has something for other nodes, or not. Each time that it answers something more comes for its loop.
+// fakeCoalescer is a worker that may have output for other nodes. Each call to FlushReplies posts another event to its
+// loop.
 type fakeCoalescer struct {
 	*harness
 	loop  *loop
@@ -17,7 +18,7 @@ func (s *fakeCoalescer) FlushReplies() bool {
 	return s.sends
 }
 
-// A turn that is about to send to other nodes takes in what comes meanwhile, but not for ever.
+// An iteration that is about to send to other nodes picks up newly arrived events, up to a limit.
 func TestPollMore(t *testing.T) {
 	for sends, want := range map[bool]int{false: 0, true: maxCoalescedEvents} {
 		s := &fakeCoalescer{harness: &harness{t: t}, sends: sends}
@@ -28,7 +29,7 @@ func TestPollMore(t *testing.T) {
 		s.loop = l
 		l.iterate(0)
 		if l.close(); s.ran != want || s.iterations.Load() != 1 {
-			t.Errorf("sends %v: %d events in %d turns, want %d in one", sends, s.ran, s.iterations.Load(), want)
+			t.Errorf("sends %v: %d events in %d iterations, want %d in one", sends, s.ran, s.iterations.Load(), want)
 		}
 	}
 }

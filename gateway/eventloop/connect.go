@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Connect returns a connection from this process to a loop of the driver. It needs no listener.
+// Connect returns an in-process connection to one of the driver's loops. It does not need a listener.
 func Connect(d Driver, open Opener) (net.Conn, error) {
 	near, far, err := SocketPair()
 	if err != nil {
@@ -20,7 +20,7 @@ func Connect(d Driver, open Opener) (net.Conn, error) {
 
 var nextLoop atomic.Uint64
 
-// spread gives a connection to the driver's loops in turn.
+// adoptRoundRobin hands a connection to the driver's next loop in round-robin order.
 func adoptRoundRobin(d Driver, sock net.Conn, open Opener) error {
 	var worker any
 	if all := d.Workers(); len(all) > 0 {

@@ -2,9 +2,8 @@ package eventloop
 
 import "golang.org/x/sys/unix"
 
-// New returns the driver that suits the system: event loops, unless the portable
-// driver is asked for. keepAlive gives the TCP keepalive of new connections in
-// seconds, 0 for none.
+// New returns the epoll driver, or the portable driver if o.Portable is set. keepAlive returns the TCP keepalive
+// interval for new connections in seconds, or 0 to disable keepalives.
 func New(o Options, h Handler, keepAlive func() int) (Driver, error) {
 	if o.Portable {
 		return NewPortable(o, h, keepAlive), nil
@@ -12,7 +11,8 @@ func New(o Options, h Handler, keepAlive func() int) (Driver, error) {
 	return NewEpoll(o, h, keepAlive)
 }
 
-// writeNow writes what a socket takes at once. The runtime is not told of the system call, see ownedWait.
+// tryWrite writes as much of b as the socket accepts without blocking. It uses a raw system call that bypasses the Go
+// scheduler; see rawWaitMillis.
 func tryWrite(fd int, b []byte) (n int, err error) {
 	n, errno := rawWrite(fd, b)
 	switch errno {

@@ -1,10 +1,13 @@
-// Package netloop moves bytes between sockets and sessions. Two drivers stand
-// behind one interface: event loops over epoll for plain TCP on Linux, and a
-// portable one with goroutines for each connection. A session is called on its
-// connection's loop only, one call at a time, so it needs no locks.
+// Package eventloop moves bytes between sockets and protocol sessions.
 //
-// In the event loop all connections share one read buffer and one write buffer:
-// an idle connection holds no buffer at all. What a session leaves unread is kept
-// for it; what a slow client does not take is kept too, and beyond SoftOutput the
-// session is not given more to read until it did. Nobody waits for a slow client.
+// A Driver owns the connections and passes their input to a Session. There are two drivers: Epoll runs a fixed number
+// of event loops on Linux, and Portable uses goroutines per connection. A session is only called on its connection's
+// loop, one call at a time, so it needs no locks. Other goroutines reach it through Conn.Post.
+//
+// With Epoll, the connections of a loop share one read buffer and one write buffer, so an idle connection holds no
+// buffer. Input that a session does not consume, and output that a slow client does not read, are buffered per
+// connection. Once unsent output reaches SoftOutputLimit, the session receives no more input until the client catches
+// up. A slow client never blocks the loop.
+//
+// Output that depends on uncommitted changes is held back by the OutputGate.
 package eventloop

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// drivers are those that the suite is run against.
+// drivers are the drivers that the suite runs against.
 var drivers = map[string]func(t *testing.T, h Handler) Driver{
 	"epoll": func(t *testing.T, h Handler) Driver { return newEpoll(t, h, false) },
-	"epoll with processors of its own": func(t *testing.T, h Handler) Driver {
+	"epoll with dedicated procs": func(t *testing.T, h Handler) Driver {
 		before := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + testLoops)
 		t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 		return newEpoll(t, h, true)

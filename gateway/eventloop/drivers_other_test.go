@@ -4,7 +4,7 @@ package eventloop
 
 import "testing"
 
-// drivers are those that the suite is run against.
+// drivers are the drivers that the suite runs against.
 var drivers = map[string]func(t *testing.T, h Handler) Driver{
 	"portable": func(t *testing.T, h Handler) Driver { return newPortable(t, h) },
 }

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// maxEvents is how many ready sockets one wait reports.
+	// maxEvents is the maximum number of events returned by one epoll wait.
 	maxEvents = 512
-	// acceptBatch bounds the connections accepted in one turn, so that a rush
-	// of new ones does not starve those that are there.
+	// acceptBatch limits the connections accepted in one iteration, so that a burst of new connections does not starve
+	// existing ones.
 	acceptBatch = 64
 	allEvents   = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
 )
 
-// Epoll is the event-loop driver.
+// Epoll is the Driver that serves connections from a fixed set of epoll event loops.
 type Epoll struct {
 	handler        Handler
 	loops          []*loop
 	next           atomic.Uint32
-	keepAlive      func() int // seconds, 0: off
+	keepAlive      func() int // in seconds; 0 disables keepalives
 	dedicatedProcs bool       // see Options
 	gate           OutputGate
 	wg             sync.WaitGroup
@@ -34,8 +34,8 @@ type Epoll struct {
 	nesting        nesting
 }
 
-// NewEpoll starts event loops. keepAlive gives the TCP keepalive of new connections in
-// seconds, 0 for none.
+// NewEpoll starts o.Loops event loops. keepAlive returns the TCP keepalive interval for new connections in seconds, or
+// 0 to disable keepalives.
 func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	d := &Epoll{handler: h, keepAlive: keepAlive, dedicatedProcs: o.DedicatedProcs, gate: OutputGate{Log: o.Log}}
 	for range o.Loops {
@@ -59,12 +59,12 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	return d, nil
 }
 
-// Serve implements Driver. The listener itself is closed; its socket lives on.
+// Serve implements Driver. It duplicates the listening socket and closes l.
 func (d *Epoll) Serve(l net.Listener, open Opener) error {
 	fd, err := dupSocket(l)
 	l.Close()
 	if err != nil {
-		return fmt.Errorf("take over listener: %w", err)
+		return fmt.Errorf("adopt listener: %w", err)
 	}
 	first := d.loops[0]
 	done := make(chan error, 1)
@@ -73,12 +73,12 @@ func (d *Epoll) Serve(l net.Listener, open Opener) error {
 		return net.ErrClosed
 	}
 	if err := <-done; err != nil {
-		return fmt.Errorf("take over listener: %w", err)
+		return fmt.Errorf("adopt listener: %w", err)
 	}
 	return nil
 }
 
-// Refuse implements Driver.
+// CloseListeners implements Driver.
 func (d *Epoll) CloseListeners() {
 	acceptor, done := d.loops[0], make(chan struct{})
 	if acceptor.post(func() { acceptor.closeListeners(); close(done) }) {
@@ -86,7 +86,7 @@ func (d *Epoll) CloseListeners() {
 	}
 }
 
-// refuse closes the listening sockets, once those are accepted that have connected already.
+// closeListeners accepts a final batch of pending connections and then closes the listening sockets.
 func (l *loop) closeListeners() {
 	for _, ln := range l.listeners {
 		l.accept(ln)
@@ -131,11 +131,11 @@ func (d *Epoll) postFuncs() (all []PostFunc) {
 	return all
 }
 
-// takeOver returns a descriptor of the socket that does not block.
+// dupSocket returns a non-blocking duplicate of the socket's file descriptor.
 func dupSocket(sock any) (fd int, err error) {
 	s, ok := sock.(syscall.Conn)
 	if !ok {
-		return -1, fmt.Errorf("%T is no socket", sock)
+		return -1, fmt.Errorf("%T is not a socket", sock)
 	}
 	raw, err := s.SyscallConn()
 	if err != nil {
@@ -155,7 +155,7 @@ func dupSocket(sock any) (fd int, err error) {
 	return fd, nil
 }
 
-// listener is a listening socket and who opens its connections.
+// listener is a listening socket and the Opener for its connections.
 type listener struct {
 	fd   int
 	open Opener
@@ -169,41 +169,41 @@ func (d *Epoll) Close() {
 	d.wg.Wait()
 }
 
-// loop is one event loop: the goroutine that runs it owns everything but posted.
+// loop is one event loop. Except for the fields that post uses, its state belongs to the goroutine that runs it.
 type loop struct {
 	driver         *Epoll
 	worker         any
 	epfd           int
 	wakefd         int
 	listeners      []listener
-	conns          []*epollConn // nil: a free index
-	free           []int32      // indexes of conns
-	lastGeneration int32        // counts connections, to tell those with the same descriptor apart
+	conns          []*epollConn // nil entries are free
+	free           []int32      // free indexes in conns
+	lastGeneration int32        // distinguishes connections that reuse an index
 	events         [maxEvents]unix.EpollEvent
-	pending        connList // have unread bytes in their socket or buffer, or much to send
+	pending        connList // connections with unprocessed input or more output to send
 	held           heldConns
 	readBuf        []byte
-	writeBuf       []byte // the shared write buffer, nil while a connection uses it
+	writeBuf       []byte // the shared write buffer; nil while a connection has borrowed it
 	stopping       bool
 	yielder        yielder
 	batch          readBatch
 
 	mu          sync.Mutex
 	posted      []func()
-	postedSpare []func() // the memory of the last turn's
+	postedSpare []func() // the previous iteration's slice, kept for reuse
 	closed      bool
-	wakePending atomic.Bool // a wake-up is under way
+	wakePending atomic.Bool // a wakeup has been signaled but not yet handled
 }
 
-// list is connections that the loop is to see to.
+// connList is a queue of connections that the loop must revisit.
 type connList struct {
 	conns []*epollConn
-	spare []*epollConn // the memory of the last list
+	spare []*epollConn // the previous slice, kept for reuse
 }
 
 func (l *connList) add(c *epollConn) { l.conns = append(l.conns, c) }
 
-// take calls f with those on the list, which begins anew.
+// drain empties the list and calls f for each connection that was on it. f may add connections for the next drain.
 func (l *connList) drain(f func(*epollConn)) {
 	if len(l.conns) == 0 {
 		return
@@ -241,15 +241,15 @@ func newLoop(d *Epoll) (*loop, error) {
 	return l, nil
 }
 
-// register adds a descriptor to the loop's epoll set. Its events carry the connection's index and
-// generation or, for other descriptors, their number and generation 0.
+// register adds a descriptor to the loop's epoll set. Events for a connection carry its index and generation. Events
+// for any other descriptor carry the descriptor number and generation 0.
 func (l *loop) register(fd int, events uint32, index, generation int32) error {
 	ev := unix.EpollEvent{Events: events, Fd: index, Pad: generation}
 	return unix.EpollCtl(l.epfd, unix.EPOLL_CTL_ADD, fd, &ev)
 }
 
-// post makes the loop run f, unless it has ended. The wake-up is written under
-// the mutex: after the end its descriptor may be somebody else's.
+// post schedules f on the loop and returns false if the loop has closed. It signals the eventfd under the mutex,
+// because the descriptor number may be reused once the loop has closed.
 func (l *loop) post(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -258,15 +258,15 @@ func (l *loop) post(f func()) bool {
 	}
 	l.posted = append(l.posted, f)
 	if l.wakePending.CompareAndSwap(false, true) {
-		// Any write is an edge, so nobody need read the counter. One write a
-		// turn does not fill it in the life of a machine.
+		// Every write triggers an edge, so the counter never needs to be read. At one write per iteration it cannot
+		// overflow in practice.
 		one := uint64(1)
 		_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(l.wakefd), uintptr(unsafe.Pointer(&one)), 8)
 	}
 	return true
 }
 
-// run runs the loop's turns.
+// run runs iterations until the loop is stopped.
 func (l *loop) run() {
 	defer l.driver.wg.Done()
 	step := func() {}
@@ -283,8 +283,8 @@ func (l *loop) run() {
 	l.shutdown()
 }
 
-// turn handles the first n events, and those that gather finds. Posted functions come first: a message that was posted before a client
-// sent its next command is sent before that command is answered.
+// iterate runs one iteration. It handles the first n events and any more that pollMore finds. Posted functions run
+// first, so a message posted before a client sent its next command is delivered before that command's reply.
 func (l *loop) iterate(n int) {
 	for handled := 0; ; {
 		l.runPosted()
@@ -307,7 +307,7 @@ func (l *loop) iterate(n int) {
 	l.yielder.mayYield = l.releaseHeld() && mayYield
 }
 
-// wait blocks until something is ready, unless there is work left.
+// wait returns the number of ready events. It blocks until there is one, unless connections have pending work.
 func (l *loop) wait() int {
 	switch {
 	case len(l.pending.conns) > 0:
@@ -319,19 +319,19 @@ func (l *loop) wait() int {
 	}
 	n, err := unix.EpollWait(l.epfd, l.events[:], -1)
 	if err != nil && err != unix.EINTR {
-		panic(fmt.Sprintf("netloop: epoll_wait: %v", err)) // a wrong descriptor: a defect
+		panic(fmt.Sprintf("eventloop: epoll_wait: %v", err)) // only a bug, such as a bad descriptor, can cause this
 	}
 	return max(n, 0)
 }
 
-// ownedWait is how many milliseconds a loop waits before it tells the runtime that it blocks. While
-// any goroutine is in a system call that the runtime knows of, its monitor thread looks every 20 µs,
-// which was a tenth of a loaded node's CPU. To stop the goroutine, the runtime sends a signal, which
-// ends the wait.
+// rawWaitMillis is how long a loop waits in a raw system call before it switches to one that the Go runtime knows
+// about. While any goroutine is in a regular system call, the runtime's monitor thread polls every 20 µs, which cost a
+// tenth of a loaded node's CPU. The runtime can still preempt the goroutine, because its preemption signal interrupts
+// the wait.
 const rawWaitMillis = 10
 
-// poll waits up to timeout milliseconds without telling the runtime. It appends to the first have
-// events, fewer than maxEvents, and returns how many it has added.
+// poll waits up to timeout milliseconds in a raw system call. It stores events in l.events starting at offset, which
+// must be less than maxEvents, and returns how many it stored.
 func (l *loop) poll(offset, timeout int) int {
 	n, _, err := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd),
 		uintptr(unsafe.Pointer(&l.events[offset])), uintptr(maxEvents-offset), uintptr(timeout), 0, 0)
@@ -341,10 +341,10 @@ func (l *loop) poll(offset, timeout int) int {
 	case unix.EINTR:
 		return 0
 	}
-	panic(fmt.Sprintf("netloop: epoll_wait: %v", err)) // a wrong descriptor: a defect
+	panic(fmt.Sprintf("eventloop: epoll_wait: %v", err)) // only a bug, such as a bad descriptor, can cause this
 }
 
-// event handles one ready descriptor.
+// handleEvent handles one ready descriptor.
 func (l *loop) handleEvent(ev *unix.EpollEvent) {
 	if ev.Pad != 0 {
 		if c := l.conn(ev); c != nil {
@@ -362,8 +362,8 @@ func (l *loop) handleEvent(ev *unix.EpollEvent) {
 	}
 }
 
-// conn returns the connection of an event, or nil: a connection that was closed in this turn may
-// have an event left, and a new connection may have its index.
+// conn returns the connection that an event refers to, or nil. An event can be stale, because its connection may have
+// been closed earlier in this iteration and its index reused.
 func (l *loop) conn(ev *unix.EpollEvent) *epollConn {
 	if ev.Pad == 0 {
 		return nil
@@ -374,7 +374,7 @@ func (l *loop) conn(ev *unix.EpollEvent) *epollConn {
 	return nil
 }
 
-// add gives a connection an index.
+// add stores c in l.conns and assigns its index.
 func (l *loop) add(c *epollConn) {
 	if n := len(l.free) - 1; n >= 0 {
 		c.index, l.free = l.free[n], l.free[:n]
@@ -417,7 +417,7 @@ func (l *loop) runPosted() {
 	}
 }
 
-// shutdown ends the loop. It runs what was posted, and sends what the sockets still take.
+// shutdown runs the remaining posted functions, sends whatever output the sockets accept, and closes the loop.
 func (l *loop) shutdown() {
 	for _, ln := range l.listeners {
 		unix.Close(ln.fd)
@@ -428,7 +428,7 @@ func (l *loop) shutdown() {
 	l.closeAll()
 	l.driver.handler.EndIteration(l.worker)
 	l.close()
-	// Connections that the accepting loop handed over meanwhile.
+	// Also close the connections that the accepting loop has handed over in the meantime.
 	for _, f := range l.posted {
 		f()
 	}
@@ -445,7 +445,7 @@ func (l *loop) closeAll() {
 	}
 }
 
-// end closes the loop's descriptors. Nothing can be posted any more.
+// close closes the loop's descriptors. Later calls to post fail.
 func (l *loop) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -454,7 +454,7 @@ func (l *loop) close() {
 	unix.Close(l.wakefd)
 }
 
-// listen adds a listening socket.
+// listen registers a listening socket with the loop.
 func (l *loop) listen(ln listener) error {
 	if err := l.register(ln.fd, unix.EPOLLIN, int32(ln.fd), 0); err != nil {
 		unix.Close(ln.fd)
@@ -464,16 +464,16 @@ func (l *loop) listen(ln listener) error {
 	return nil
 }
 
-// pauseAccept ignores a listener for acceptRest.
+// pauseAccept stops polling a listener for acceptBackoff.
 func (l *loop) pauseAccept(listener int) {
 	ev := unix.EpollEvent{Fd: int32(listener)}
 	if unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) != nil {
-		return // then it is tried again at once
+		return // the accept is then retried immediately
 	}
 	time.AfterFunc(acceptBackoff, func() {
 		l.post(func() {
 			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
-			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) // needs no memory, so it cannot fail
+			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) // allocates nothing, so it cannot fail
 		})
 	})
 }

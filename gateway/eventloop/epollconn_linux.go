@@ -9,22 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// epollConn is a connection of a loop.
+// epollConn is a connection that is served by an epoll loop.
 type epollConn struct {
 	Conn
 	loop              *loop
 	sock              int
-	tls               *tlsState // nil: it has none
-	index, generation int32     // in loop.conns; which connection it is of those that had the index
-	batchInput        []byte    // input in loop.read that arrivals has read
+	tls               *tlsState // nil for plaintext connections
+	index, generation int32     // position in loop.conns, and a number that detects reuse of that position
+	batchInput        []byte    // input that serveBatch has read into loop.readBuf
 	readable          bool      // the socket may have unread bytes
-	queued            bool      // is in loop.again
-	ownsBuf           bool      // W.Buf is the connection's own, with output still unsent
+	queued            bool      // the connection is in loop.pending
+	ownsBuf           bool      // W.Buf is a private buffer that holds unsent output
 }
 
-// discardBatch is how much unread input of a refused client is read before its connection is
-// closed: the system drops the last reply if a socket is closed with unread input. A client that
-// sends more than this loses it.
+// maxDiscard is how much unread input is discarded before a connection is closed. Closing a socket with unread input
+// resets the connection, which can drop the final reply. A client that has sent more than this may lose that reply.
 const maxDiscard = 1 << 20
 
 func (l *loop) accept(ln listener) {
@@ -37,7 +36,7 @@ func (l *loop) accept(ln listener) {
 			l.pauseAccept(ln.fd)
 			return
 		default:
-			return // no more connections, or one that has ended: the next turn tries again
+			return // the queue is empty or a connection was aborted; the next iteration retries
 		}
 		d := l.driver
 		to := d.loops[int(d.next.Add(1))%len(d.loops)]
@@ -49,14 +48,14 @@ func (l *loop) accept(ln listener) {
 	}
 }
 
-// open opens a connection. sa is the client's address, nil: the socket tells it.
+// open adds a connection to the loop and creates its session. sa is the client's address, or nil to look it up from the
+// socket.
 func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	if l.closed {
 		unix.Close(fd)
 		return
 	}
-	// Both are hints for speed and for finding dead peers; a socket that does
-	// not take them still works.
+	// These options only reduce latency and detect dead peers. The socket works without them, so errors are ignored.
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	if s := l.driver.keepAlive(); s > 0 {
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
@@ -64,15 +63,15 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(s/keepAliveProbes, 1))
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
 	}
-	l.lastGeneration = max(l.lastGeneration+1, 1) // 0 is for descriptors that are not connections
+	l.lastGeneration = max(l.lastGeneration+1, 1) // 0 is reserved for descriptors that are not connections
 	c := &epollConn{loop: l, sock: fd, generation: l.lastGeneration}
 	c.drv, c.worker, c.gate, c.flushesPerIteration = c, l.worker, &l.driver.gate, true
 	if tls != nil {
 		c.tls, tls.sock = tls, fd
-		c.readable = true // the handshake may have read input
+		c.readable = true // the handshake may have buffered input
 	}
 	if sa == nil {
-		sa, _ = unix.Getpeername(fd) // if that fails, the client has no address and so no trust
+		sa, _ = unix.Getpeername(fd) // on failure the client has no address and is treated as untrusted
 	}
 	c.Remote = formatAddr(sa)
 	if local, err := unix.Getsockname(fd); err == nil {
@@ -89,7 +88,7 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	}
 	c.flushAndRequeue()
 	if !c.closed && l.register(fd, allEvents, c.index, c.generation) != nil {
-		c.close() // the system has no memory to watch it
+		c.close() // the kernel has no memory to poll the socket
 	}
 }
 
@@ -122,9 +121,9 @@ func (c *epollConn) post(f func()) {
 
 func (c *epollConn) postLoop(f func()) { c.loop.post(f) }
 
-// ready handles an event of the socket.
+// handleEvents handles the epoll events reported for the socket.
 func (c *epollConn) handleEvents(events uint32) {
-	// A Unix socket says EPOLLHUP as soon as its client closes, whose last commands may still be unread.
+	// A Unix socket reports EPOLLHUP as soon as the client closes it, even if its last commands are still unread.
 	if events&unix.EPOLLERR != 0 || events&unix.EPOLLHUP != 0 && !c.IsUnix() {
 		c.close()
 		return
@@ -144,14 +143,15 @@ func (c *epollConn) handleEvents(events uint32) {
 	c.process()
 }
 
-// work gives the session its unread input, or reads once, and sends the replies.
+// process passes buffered input, or the result of one read, to the session and sends the replies.
 func (c *epollConn) process() {
 	if c.processInput() {
 		c.flushAndRequeue()
 	}
 }
 
-// feed is work without sending. It is false if the connection has ended.
+// processInput is like process, but does not send the replies. It returns false if there is nothing more to do because
+// the connection has ended.
 func (c *epollConn) processInput() bool {
 	fresh := c.batchInput
 	c.batchInput = nil
@@ -171,13 +171,13 @@ func (c *epollConn) processInput() bool {
 		if c.target != nil && c.readable && !c.closed && !c.inputBlocked(0) {
 			return c.readIntoTarget()
 		}
-	case len(fresh) > 0: // it was stopped after arrivals had read its input
+	case len(fresh) > 0: // input was blocked after serveBatch had read it
 		c.in, c.unprocessed = append(c.in, fresh...), true
 	}
 	return !c.closed
 }
 
-// buffer returns the part of the loop's buffer that the next input is read into.
+// readBuffer returns the part of the loop's read buffer to use for the next read.
 func (c *epollConn) readBuffer() []byte {
 	if c.shortRead {
 		return c.loop.readBuf[:shortReadSize]
@@ -185,7 +185,7 @@ func (c *epollConn) readBuffer() []byte {
 	return c.loop.readBuf
 }
 
-// fill reads into the session's read target. It is false if the connection has ended.
+// readIntoTarget reads into the session's ReadTarget. It returns false if the connection has ended.
 func (c *epollConn) readIntoTarget() bool {
 	l := c.target
 	n, ok := c.receive(l.Buf[l.Filled:])
@@ -215,13 +215,13 @@ func (c *epollConn) receive(buf []byte) (n int, ok bool) {
 		c.flush()
 		return 0, false
 	}
-	// A short read has emptied the socket; more to come raises a new event. The
-	// end of the stream does not, if it was announced along with this.
+	// A short read means that the socket is drained, and new data will raise a new event. EOF will not if it was
+	// reported together with this data, so keep reading after a hangup.
 	c.readable = n == len(buf) || c.hangup
 	return n, true
 }
 
-// settle sends the output, and queues the connection again if it has unread input.
+// flushAndRequeue sends the output, and requeues the connection if it has unprocessed input.
 func (c *epollConn) flushAndRequeue() {
 	c.flush()
 	if c.closed {
@@ -243,7 +243,7 @@ func (c *epollConn) resume() {
 	}
 }
 
-// later makes the loop go on with the connection in its next turn.
+// requeue makes the loop process the connection again without waiting for an event.
 func (c *epollConn) requeue() {
 	if !c.queued && !c.closed {
 		c.queued = true
@@ -251,7 +251,7 @@ func (c *epollConn) requeue() {
 	}
 }
 
-// borrowBuffer implements connDriver: one connection at a time uses the shared buffer.
+// borrowBuffer implements connDriver. Only one connection at a time uses the shared buffer.
 func (c *epollConn) borrowBuffer() {
 	if !c.ownsBuf && cap(c.W.Buf) == 0 {
 		c.W.Buf, c.loop.writeBuf = c.loop.writeBuf[:0], nil
@@ -268,7 +268,8 @@ func (c *epollConn) flush() {
 	}
 	sent := 0
 	for sent < len(c.W.Buf) {
-		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) { // to send a short rest costs less than to copy it
+		// Sending a short remainder is cheaper than copying it.
+		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) {
 			c.requeue()
 			break
 		}
@@ -297,15 +298,15 @@ func (c *epollConn) flush() {
 	}
 }
 
-// sent removes n bytes of output. The rest moves to a buffer of the connection's own, where the
-// sent part stays until the buffer grows: so a long output is not copied at every step.
+// consumeOutput removes n sent bytes from the output. Any remainder is moved to a private buffer. From then on the
+// buffer is resliced, so that long output is not copied after every write.
 func (c *epollConn) consumeOutput(n int) {
 	rest := c.W.Buf[n:]
 	switch {
 	case len(rest) == 0:
 		c.returnBuffer()
 	case !c.ownsBuf && cap(c.W.Buf) > maxRetainedWriteBuf && len(rest) > cap(c.W.Buf)/4:
-		c.W.Buf, c.ownsBuf = rest, true // the loop would not keep it
+		c.W.Buf, c.ownsBuf = rest, true // too large for the loop to retain anyway
 	case !c.ownsBuf:
 		own := append([]byte(nil), rest...)
 		c.returnBuffer()
@@ -324,7 +325,7 @@ func (c *epollConn) returnBuffer() {
 	c.W.Buf, c.ownsBuf = nil, false
 }
 
-// discard reads what is left in the socket.
+// discardInput reads and drops up to maxDiscard bytes from the socket.
 func (c *epollConn) discardInput() {
 	for left := maxDiscard; left > 0 && c.readable; left -= len(c.loop.readBuf) {
 		n, errno := rawRead(c.sock, c.loop.readBuf)
@@ -332,7 +333,7 @@ func (c *epollConn) discardInput() {
 	}
 }
 
-// shut implements connDriver.
+// close implements connDriver.
 func (c *epollConn) close() {
 	if c.closed {
 		return
@@ -340,7 +341,7 @@ func (c *epollConn) close() {
 	c.closed = true
 	c.loop.remove(c)
 	if c.tls != nil {
-		_ = c.tls.tls.CloseWrite() // tells the client that nothing was cut off, if the socket still takes that
+		_ = c.tls.tls.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
 	}
 	unix.Close(c.sock)
 	c.returnBuffer()
@@ -359,7 +360,8 @@ func (c *epollConn) detach() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Both descriptors are of one socket, of which the loop must not hear any more. It is not watched yet while it opens.
+	// Both descriptors refer to the same socket, so closing ours would not remove it from the epoll set. The error is
+	// ignored because a connection that is still being opened is not registered yet.
 	_ = unix.EpollCtl(c.loop.epfd, unix.EPOLL_CTL_DEL, c.sock, nil)
 	f := os.NewFile(uintptr(fd), "")
 	defer f.Close()
@@ -371,8 +373,8 @@ func (c *epollConn) detach() (net.Conn, error) {
 	return sock, err
 }
 
-// rawRead and rawWrite do not tell the runtime of their system calls, as the sockets never block. Unlike read and write,
-// these calls do not go through the kernel's layer of files.
+// rawRead and rawWrite use raw system calls that bypass the Go scheduler, which is safe because the sockets never
+// block. They call recvfrom and sendto, which skip the kernel's VFS layer, unlike read and write.
 func rawRead(fd int, b []byte) (int, unix.Errno) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), 0, 0, 0)
 	return int(n), errno

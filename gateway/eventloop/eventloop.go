@@ -10,131 +10,131 @@ import (
 )
 
 const (
-	// ReadBuffer is what a loop reads at once: some hundred pipelined commands.
+	// ReadBufferSize is the most that a loop reads at once. It fits several hundred pipelined commands.
 	ReadBufferSize = 64 << 10
-	// SoftOutput is how much unsent output a connection may have before its session gets no
-	// more input: enough to keep a socket busy.
+	// SoftOutputLimit is the amount of unsent output at which a session stops receiving input. It is large enough to
+	// keep a socket busy.
 	SoftOutputLimit = 1 << 20
-	// sendAtOnce is how much output of one connection a loop sends before it serves others: what the system does in about a
-	// millisecond. With less, replies with values of a megabyte would be copied, as what is left moves to another buffer.
+	// maxWritePerIteration is how much output a loop sends on one connection before it serves others. The kernel takes
+	// about a millisecond to process that much. A smaller limit would cause replies with 1 MB values to be copied,
+	// because unsent output moves to a private buffer.
 	maxWritePerIteration = 1 << 20
-	// writeBuffer is the size of the write buffer that the connections of a loop share,
-	// until one needs more.
+	// writeBufferSize is the initial size of the write buffer that a loop's connections share.
 	writeBufferSize = 64 << 10
-	// keepScratch is the largest shared write buffer that is kept between turns.
+	// maxRetainedWriteBuf is the largest shared write buffer that is kept between iterations.
 	maxRetainedWriteBuf = 4 << 20
-	// acceptRest is how long a listener pauses when the process or the system has no files or
-	// memory for another connection: to try again at once would spin.
+	// acceptBackoff is how long a listener pauses when there are no file descriptors or no memory for a new connection.
+	// Retrying immediately would spin.
 	acceptBackoff = 50 * time.Millisecond
-	// keepAliveProbes is how many unanswered keepalive probes end a connection.
-	// They are sent so often that all of them take one more keepalive time.
+	// keepAliveProbes is the number of unanswered keepalive probes after which a connection is closed. The probes are
+	// spaced so that together they take one keepalive interval.
 	keepAliveProbes = 3
-	// keptPosts is the longest list of posted functions whose memory is kept.
+	// maxRetainedPosts is the largest capacity at which the slice of posted functions is kept for reuse.
 	maxRetainedPosts = 4096
 )
 
-// Session is the protocol side of a connection. All calls come from the
-// connection's loop.
+// Session implements the protocol on a connection. All its methods are called on the connection's loop.
 type Session interface {
-	// Data gets all input not consumed so far and returns how much it has consumed. It appends
-	// replies to the connection's W. It stops when the rest is no whole command, or when the
-	// connection is paused, closing, or has SoftOutput bytes of output in W. It is called again
-	// when there is more input, or when the reason it has stopped for is over. See also
+	// Data receives all unconsumed input, appends replies to the connection's W, and returns the number of bytes
+	// consumed. It must stop at an incomplete command, or when the connection is paused, is closing, or has
+	// SoftOutputLimit bytes in W. It is called again when more input arrives or that condition clears. See also
 	// Conn.ReadInto.
 	Data(in []byte) (consumed int)
-	// Closed is called once, after the connection has ended.
+	// Closed is called once, after the connection has been closed.
 	Closed()
 }
 
-// Opener makes the session of a new connection. worker is what the connection's
-// loop got from NewWorker. A nil session refuses: what was written to c.W is sent and
-// the connection is closed.
+// Opener creates the session for a new connection. worker is the value that NewWorker returned for the connection's
+// loop. Returning nil rejects the connection: anything written to c.W is sent, and the connection is closed.
 type Opener func(c *Conn, worker any) Session
 
-// Handler is what is behind the loops.
+// Handler provides the per-loop state and hooks of the application that a driver serves.
 type Handler interface {
-	// NewWorker makes what all connections of a loop share; it is called once
-	// for each loop, or for each connection where each has its own goroutine.
+	// NewWorker creates the state that all connections of a loop share. It is called once per loop, which for the
+	// portable driver means once per connection.
 	NewWorker() any
-	// Turn is called at the end of each turn of a loop, before it waits for events again.
-	// mayYield tells that none of the loop's clients waits for a reply from elsewhere, so that
-	// the loop may yield its processor for a moment to let more commands come.
+	// EndIteration is called at the end of each iteration, before the loop waits for events again. It returns true if
+	// none of the loop's clients is waiting for a reply from elsewhere, in which case the loop may briefly yield its
+	// CPU to let more commands arrive.
 	EndIteration(worker any) (mayYield bool)
-	// Arrived gets the input of several connections of a loop before the first of them is
-	// served. It must not keep the list, nor the input.
+	// Prefetch receives the input of several connections before any of them is served. It must not retain the list or
+	// the input.
 	Prefetch(worker any, list []Input)
 }
 
-// Gatherer is a worker that sends to other nodes at the end of a turn, see Handler.Turn.
+// Coalescer is a worker that sends to other nodes at the end of each iteration; see Handler.EndIteration.
 type Coalescer interface {
-	// Answer sends the replies that are ready, and tells whether there is something for other nodes. The turn may go on after it.
+	// FlushReplies sends the client replies that are ready, and reports whether there is output for other nodes. The
+	// iteration may continue afterwards.
 	FlushReplies() (sends bool)
 }
 
-// Arrival is the input of a session that has no older input left. The session gets it in this
-// turn, unless its connection is closed or paused before.
+// Input is newly read data for a session that has no older input buffered. The session receives it in the current
+// iteration, unless its connection is closed or paused first.
 type Input struct {
 	Session Session
 	In      []byte
 }
 
-// Options tell how connections are driven.
+// Options configures a Driver.
 type Options struct {
-	Loops    int  // event loops
-	Portable bool // the driver of every system, in place of them
-	// OwnProcs tells that GOMAXPROCS has been raised by one for each loop, so that a loop may
-	// keep its processor while it waits for clients.
+	Loops    int  // number of event loops
+	Portable bool // use the portable driver instead of epoll
+	// DedicatedProcs indicates that GOMAXPROCS has been raised by one per loop, so a loop may keep its processor while
+	// it waits for events.
 	DedicatedProcs bool
-	// Log, if not nil, is what output waits for: see Gate.
+	// Log, if not nil, is the log whose commit position gates output; see OutputGate.
 	Log *changelog.Log
-	// Outer, if it has one loop as this driver has, runs this one's turns while they are short and it is not held up itself.
-	// Quick tells whether sessions return at once just now; any goroutine calls it.
+	// Outer is a driver that runs this driver's iterations while they are short and it is not stalled itself. It is
+	// only used if both drivers have exactly one loop. NonBlocking reports whether sessions currently return without
+	// blocking, and must be safe for concurrent use.
 	Outer       Driver
 	NonBlocking func() bool
 }
 
 // Driver serves connections until it is closed.
 type Driver interface {
-	// Serve takes over a listening TCP or Unix socket, whose connections open opens.
+	// Serve takes ownership of a TCP or Unix listener and calls open for each connection that it accepts.
 	Serve(l net.Listener, open Opener) error
-	// Refuse closes the listening sockets: who wants to connect is refused, and finds another server if it knows one.
+	// CloseListeners closes the listening sockets, so that new clients are refused and can try another server.
 	CloseListeners()
-	// Adopt gives an existing connection to the loop that has this worker; open opens its
-	// session. The driver owns the socket from then on, even after an error.
+	// Adopt hands an existing connection to the loop that has the given worker, and calls open to create its session.
+	// The driver owns the socket from then on, even if Adopt returns an error.
 	Adopt(sock net.Conn, worker any, open Opener) error
-	// Workers returns the workers of the loops that have several connections; none
-	// where each connection has a loop of its own.
+	// Workers returns the worker of each event loop. It returns nil for the portable driver, in which every connection
+	// has its own loop.
 	Workers() []any
-	// GiveUp ends the connections whose output waits for the log: nobody will know what has become of their commands.
+	// CloseHeldConns closes the connections whose output is waiting for a commit. The outcome of their commands is
+	// unknown.
 	CloseHeldConns()
-	// Close sends what the sockets take at once, ends all connections, and waits until all
-	// sessions are closed.
+	// Close sends whatever output the sockets accept promptly, closes all connections, and waits until all sessions are
+	// closed.
 	Close()
 }
 
-// Conn is one connection. Its methods are for its loop only, but for Post,
-// PostLoop, Worker, Unsent and Arrived.
+// Conn is a connection that is served by a Driver. Its methods must be called on its loop, except for Post, PostLoop,
+// Worker, Unsent and TargetFilled.
 type Conn struct {
 	connOutput
 	connInput
-	// Remote and Local are addresses as text, "ip:port". Those of a Unix socket are both "path:0".
+	// Remote and Local are the addresses in "ip:port" form. For a Unix socket, both are "path:0".
 	Remote, Local string
-	// EndOnHangup ends a paused connection as soon as its client hangs up. Otherwise a hangup is
-	// noticed after the connection was resumed and its last reply sent.
+	// CloseOnHangup closes a paused connection as soon as its client hangs up. Otherwise a hangup is only handled after
+	// the connection has been resumed and its last reply sent.
 	CloseOnHangup bool
 
 	session     Session
 	worker      any
 	paused      bool
-	closing     bool // end after the output is sent
+	closing     bool // close once the output has been sent
 	closed      bool
-	hangup      bool // the client sends no more, though some may be unread
-	unprocessed bool // in holds what the session has not been asked about
+	hangup      bool // the client has stopped sending, but input may still be unread
+	unprocessed bool // in holds input that the session has yet to process
 	in          []byte
 	drv         connDriver
 }
 
-// connDriver is a driver's side of one connection.
+// connDriver is the driver-specific part of a connection.
 type connDriver interface {
 	post(f func())
 	postLoop(f func())
@@ -146,26 +146,26 @@ type connDriver interface {
 	detach() (net.Conn, error)
 }
 
-// Post makes the loop run f. It may be called from any goroutine and never
-// blocks. f does not run if the connection has ended.
+// Post schedules f on the connection's loop. It may be called from any goroutine and never blocks. f does not run if
+// the connection has been closed.
 func (c *Conn) Post(f func()) { c.drv.post(f) }
 
-// PostLoop makes the connection's loop run f, even if the connection has ended. f must flush the
-// connections that it writes to. It may be called from any goroutine and never blocks.
+// PostLoop schedules f on the connection's loop, even if the connection has been closed. f must flush any connections
+// that it writes to. PostLoop may be called from any goroutine and never blocks.
 func (c *Conn) PostLoop(f func()) { c.drv.postLoop(f) }
 
-// Worker returns what the connection's loop got from NewWorker. Connections with
-// the same one share a loop. It may be called from any goroutine.
+// Worker returns the value that NewWorker returned for the connection's loop. Connections with the same worker share a
+// loop. It may be called from any goroutine.
 func (c *Conn) Worker() any { return c.worker }
 
-// Unsent returns how many bytes of output the socket has not taken, as of the
-// last attempt. It may be called from any goroutine.
+// Unsent returns the number of output bytes that were still unsent after the last flush. It may be called from any
+// goroutine.
 func (c *Conn) Unsent() int64 { return c.unsent.Load() }
 
-// Pause stops calls of Data until Resume.
+// Pause suspends calls to Session.Data until Resume is called.
 func (c *Conn) Pause() { c.paused = true }
 
-// Resume goes on with what is unread.
+// Resume undoes Pause and continues with any unprocessed input.
 func (c *Conn) Resume() {
 	if c.paused {
 		c.paused = false
@@ -173,49 +173,51 @@ func (c *Conn) Resume() {
 	}
 }
 
-// Paused tells whether the connection is paused.
+// Paused reports whether the connection is paused.
 func (c *Conn) Paused() bool { return c.paused }
 
-// BorrowBuffer makes W use the loop's shared write buffer, unless it has a buffer of its own. Call
-// it before writing outside of calls of the session: it saves an allocation.
+// BorrowBuffer makes W use the loop's shared write buffer, unless W already has a buffer. Call it before writing to W
+// outside a session callback, to save an allocation.
 func (c *Conn) BorrowBuffer() { c.drv.borrowBuffer() }
 
-// Flush sends W as far as the socket takes it; the rest follows by itself.
+// Flush sends as much of W as the socket accepts. The driver sends the rest later.
 func (c *Conn) Flush() { c.drv.flush() }
 
-// CloseAfterReply ends the connection once its output is sent.
+// CloseAfterReply closes the connection once its output has been sent.
 func (c *Conn) CloseAfterReply() { c.closing = true }
 
-// Close ends the connection now.
+// Close closes the connection immediately.
 func (c *Conn) Close() { c.drv.close() }
 
-// Detach ends the connection for its loop, and returns its socket for others to go on with. The session must have
-// consumed all input, and output that was not flushed is lost. After an error the socket is closed.
+// Detach removes the connection from its loop and returns its socket, which the caller then owns. The session must have
+// consumed all input, and unflushed output is lost. On error the socket is closed.
 func (c *Conn) Detach() (net.Conn, error) { return c.drv.detach() }
 
-// Closing tells whether the connection is about to end, or has.
+// Closing reports whether the connection is closing or closed.
 func (c *Conn) Closing() bool { return c.closing || c.closed }
 
-// FD is the number of the socket, for CLIENT LIST; -1 where there is none.
+// FD returns the socket's file descriptor, as shown by CLIENT LIST, or -1 if it has none.
 func (c *Conn) FD() int { return c.drv.fd() }
 
-// IsUnix tells whether the client has connected to a Unix socket.
+// IsUnix reports whether the client is connected over a Unix socket.
 func (c *Conn) IsUnix() bool {
 	return c.Remote == c.Local && strings.HasSuffix(c.Local, ":0") && c.Local != noAddress
 }
 
-// noAddress stands for the address of a socket that has none.
+// noAddress is the placeholder for an unknown socket address.
 const noAddress = "?:0"
 
-// Unread returns how many bytes of input wait for the session.
+// Unread returns the number of buffered input bytes that the session has not consumed.
 func (c *Conn) Unread() int { return len(c.in) }
 
-// stopped tells whether the session must not get input now. queued is the unsent output beside W.
+// inputBlocked reports whether the session must not receive input right now. queued is the amount of unsent output
+// outside W.
 func (c *Conn) inputBlocked(queued int) bool {
 	return c.paused || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
 }
 
-// data gives the session its unread input, followed by fresh. The caller reuses the memory of fresh.
+// deliver passes the buffered input, followed by fresh, to the session. It does not retain fresh, because the caller
+// reuses that memory.
 func (c *Conn) deliver(fresh []byte) {
 	fresh, full := c.fillTarget(fresh)
 	if !full {
@@ -235,8 +237,8 @@ func (c *Conn) deliver(fresh []byte) {
 	c.unprocessed = len(c.in) > 0 && c.inputBlocked(0)
 }
 
-// keep stores unread input. Fresh bytes get a buffer of their own; kept ones stay in theirs, unless
-// a long command before them has left it mostly empty.
+// retainInput stores unconsumed input. Bytes in the driver's read buffer are copied to a private buffer. Bytes that are
+// already in one stay there, unless consuming a large command has left it mostly empty.
 func (c *Conn) retainInput(rest []byte, used int) {
 	switch {
 	case len(rest) == 0:
@@ -248,7 +250,7 @@ func (c *Conn) retainInput(rest []byte, used int) {
 	}
 }
 
-// left notes what is unsent: what W has, and so many bytes beside it.
+// updateUnsent updates the value of Unsent. queued is the amount of unsent output outside W and the gate.
 func (c *Conn) updateUnsent(queued int) {
 	c.released = len(c.W.Buf)
 	n := int64(c.released + queued)
@@ -260,7 +262,7 @@ func (c *Conn) updateUnsent(queued int) {
 	}
 }
 
-// PostFunc makes an event loop run f. It never blocks, and returns false if the loop has ended.
+// PostFunc schedules f on an event loop. It never blocks, and returns false if the loop has stopped.
 type PostFunc func(f func()) bool
 
 // Loops returns a PostFunc for each event loop of a driver. It returns none for the portable driver, in which every

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openFiles returns how many descriptors the process has.
+// openFiles returns the number of open file descriptors.
 func openFiles() int {
 	list, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -18,8 +18,8 @@ func openFiles() int {
 	return len(list)
 }
 
-// Clients beyond the limit of open files wait until others have gone. The
-// listener neither spins meanwhile nor is lost.
+// At the open file limit, new clients wait until descriptors become available. The listener must neither spin nor stop
+// accepting for good.
 func TestOutOfFiles(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -35,12 +35,12 @@ func TestOutOfFiles(t *testing.T) {
 		if err := h.driver.Serve(l, h.Open); err != nil {
 			t.Fatal(err)
 		}
-		clients[0].session() // the first are taken
+		clients[0].session() // the first clients are accepted
 		before := h.iterations.Load()
 		const watched = 10 * acceptBackoff
 		time.Sleep(watched)
 		if iterations := h.iterations.Load() - before; iterations > 10*int64(watched/acceptBackoff) {
-			t.Errorf("%d turns while there was nothing to do", iterations)
+			t.Errorf("%d iterations while idle", iterations)
 		}
 		restore()
 		for _, c := range clients {
@@ -50,7 +50,7 @@ func TestOutOfFiles(t *testing.T) {
 	})
 }
 
-// limitFiles leaves the process n more descriptors than it has.
+// limitFiles lowers the open file limit so that only n more descriptors can be opened.
 func limitFiles(t *testing.T, n uint64) (restore func()) {
 	t.Helper()
 	top, err := unix.Dup(0)
@@ -78,8 +78,8 @@ func limitFiles(t *testing.T, n uint64) (restore func()) {
 	return restore
 }
 
-// An event of a connection that was closed in the same turn is not taken for
-// one of the connection that has its place now, nor for a listener's.
+// An event for a connection that was closed in the same iteration is not mistaken for one of a listener, or of the
+// connection that reuses its index.
 func TestStaleEventIsIgnored(t *testing.T) {
 	h := &harness{t: t, sessions: map[string]*echoSession{}}
 	d := drivers["epoll"](t, h).(*Epoll)
@@ -109,7 +109,7 @@ func TestStaleEventIsIgnored(t *testing.T) {
 	c.expect("still here")
 }
 
-// Replies that the sockets have not taken yet when the input ends are sent.
+// Unsent replies are still delivered after the client has closed its sending side.
 func TestEndOfInputDoesNotCutReplies(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -119,12 +119,12 @@ func TestEndOfInputDoesNotCutReplies(t *testing.T) {
 		if err := unix.SetsockoptInt(e.c.FD(), unix.SOL_SOCKET, unix.SO_SNDBUF, small); err != nil {
 			t.Fatal(err)
 		}
-		const size = SoftOutputLimit / 2 // so little that input is still looked at
+		const size = SoftOutputLimit / 2 // small enough that input is still read
 		c.send("b%d\n", size)
-		h.await("some is unsent", func() bool { return e.c.Unsent() > 0 })
+		h.await("unsent output", func() bool { return e.c.Unsent() > 0 })
 		c.CloseWrite()
 		for range 3 {
-			c.hold()() // turns in which the end is seen
+			c.hold()() // run iterations in which EOF is seen
 		}
 		c.expectEnd(size)
 	})

@@ -2,5 +2,5 @@
 
 package eventloop
 
-// openFiles cannot be counted here.
+// openFiles returns 0, because descriptors cannot be counted on this platform.
 func openFiles() int { return 0 }

@@ -8,46 +8,46 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// The gate: output leaves when the node's log is safe up to the position that it depends on,
-// which W.After says. Whoever writes to W need not know of it. A node without a log compares
-// one number for each flush.
+// The output gate holds a connection's output until the node's log is committed up to the position that the output
+// depends on, which is recorded in W.After. Code that writes to W does not need to know about the gate. On a node
+// without a log, the gate costs one comparison per flush.
 
-// maxHeld is how many bytes of output may wait for the node's log, and how many bytes of
-// records may not be safe yet. While there are more, clients that have a part in it are not read.
+// maxHeld limits both the bytes of output held by the gate and the bytes of uncommitted log records. While either is
+// exceeded, connections that have held output are not read.
 const maxHeld = 64 << 20
 
-// limits tell when a connection is crowded.
+// backpressureLimits are the thresholds at which a connection with held output is no longer read.
 var backpressureLimits = changelog.Limits{Output: SoftOutputLimit, TotalOutput: maxHeld, Uncommitted: maxHeld}
 
-// Gate is what the connections of a node have to do with its log.
+// OutputGate is the output gate state that all connections of a driver share.
 type OutputGate struct {
-	Log  *changelog.Log // nil: there is none
-	held atomic.Int64   // bytes of output that wait
+	Log  *changelog.Log // nil if the node has no log
+	held atomic.Int64   // total bytes of held output
 }
 
-// outlet is where the output of a connection leaves.
+// connOutput is the output side of a connection.
 type connOutput struct {
-	// W collects output. What a session appends during a call is sent when the
-	// call returns; otherwise Flush sends it.
+	// W collects output. Output that a session appends during a call is sent when the call returns. At any other time,
+	// call Flush to send it.
 	W reply.Writer
 
 	gate                *OutputGate
 	unsent              atomic.Int64
-	released            int                    // how much of W the socket may have: it did not take it at once
-	held                *changelog.OutputQueue // output that waits for the log, nil: none does
-	registered          bool                   // it will be looked at when more is safe
-	flushesPerIteration bool                   // the log's readers get all there is at the end of the turn, see letGo
-	// Apart says that the output is frames, each of which waits only for what it depends on
-	// itself: Hold is called after each.
+	released            int                    // bytes at the start of W that have passed the gate but are still unsent
+	held                *changelog.OutputQueue // output waiting for a commit, or nil
+	registered          bool                   // the connection will be revisited when the commit position advances
+	flushesPerIteration bool                   // the loop flushes the log at the end of each iteration; see releaseHeld
+	// Framed means that the output consists of independent frames, each of which waits only for its own log position.
+	// EndFrame must be called after each frame.
 	Framed bool
 }
 
-// waits tells whether output waits for the log, or may have to.
+// dependsOnLog reports whether any output is held or may have to be.
 func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.After != 0 }
 
-// sift takes out of W what must not leave yet, and brings what has waited and may. The log's
-// readers get what there is before that: with one that has it safe at once nobody waits. It
-// returns up to where the log is safe.
+// applyGate moves output that must wait out of W, and moves held output that is now committed back in. It first offers
+// new records to the log's readers, so that nothing has to wait if they commit synchronously. It returns the commit
+// position.
 func (o *connOutput) applyGate() (committed uint64) {
 	if o.flushesPerIteration {
 		o.gate.Log.FlushIfLocal()
@@ -70,10 +70,10 @@ func (o *connOutput) applyGate() (committed uint64) {
 	return committed
 }
 
-// queues are empty ones, as connections wait again and again.
+// heldPool recycles empty queues, because connections hold and release output all the time.
 var heldPool = sync.Pool{New: func() any { return &changelog.OutputQueue{} }}
 
-// forget gives the queue of held output back, whose output was taken, or is not needed.
+// recycleHeld returns the queue to heldPool. Its output must have been sent or must no longer be needed.
 func (o *connOutput) recycleHeld() {
 	if o.held.Reset() {
 		heldPool.Put(o.held)
@@ -81,7 +81,7 @@ func (o *connOutput) recycleHeld() {
 	o.held = nil
 }
 
-// keepBack makes what stands in W from an offset on wait for W.After.
+// holdFrom holds the output in W from the given offset onward until W.After is committed.
 func (o *connOutput) holdFrom(from int) {
 	if o.held == nil {
 		o.held = heldPool.Get().(*changelog.OutputQueue)
@@ -92,8 +92,8 @@ func (o *connOutput) holdFrom(from int) {
 	o.W.Buf = o.W.Buf[:from]
 }
 
-// Hold ends a frame that begins at an offset in W, see Apart. Frames that wait keep their order; others
-// overtake them.
+// EndFrame ends the frame that starts at the given offset in W; see Framed. Held frames stay in order, but frames that
+// need not wait overtake them.
 func (o *connOutput) EndFrame(from int) {
 	if o.W.After != 0 && o.W.After > o.gate.Log.Committed() {
 		o.holdFrom(from)
@@ -101,29 +101,30 @@ func (o *connOutput) EndFrame(from int) {
 	o.W.After = 0
 }
 
-// Log returns the node's log, nil if there is none.
+// Log returns the node's log, or nil if it has none.
 func (o *connOutput) Log() *changelog.Log { return o.gate.Log }
 
-// Await makes what is written from now on wait for all that the node has done so far.
+// AwaitCommit makes subsequent output wait until everything that the node has logged so far is committed.
 func (o *connOutput) AwaitCommit() {
 	if l := o.gate.Log; l != nil {
 		o.W.After = max(o.W.After, l.Last())
 	}
 }
 
-// Waive takes Await back for a reply that tells nothing of keys. It has no effect behind other output, which may depend on the log.
+// SkipCommitWait undoes AwaitCommit for a reply that reveals nothing about the keyspace. It has no effect if W already
+// holds other output, because that output may depend on the log.
 func (o *connOutput) SkipCommitWait() {
 	if len(o.W.Buf) == 0 {
 		o.W.After = 0
 	}
 }
 
-// crowded tells whether so much waits for the log that the client is not to be read.
+// overLimit reports whether so much is waiting for a commit that the connection must not be read.
 func (o *connOutput) overLimit() bool {
 	return o.held != nil && backpressureLimits.Exceeded(o.held, o.gate.held.Load(), o.gate.Log)
 }
 
-// drop forgets what waits, as the connection has ended.
+// dropHeld discards the held output of a closed connection.
 func (o *connOutput) dropHeld() {
 	if o.held != nil {
 		o.gate.held.Add(-int64(o.held.Len()))

@@ -11,12 +11,12 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// flooded is a node whose log does not become safe, with clients that send for as long as they are read.
+// floodedNode is a node whose log never commits, with clients that send for as long as they are read.
 type floodedNode struct {
 	log *changelog.Log
-	// writes makes all input a record, with one byte of output. Else all input is output.
+	// writes turns all input into log records, with one byte of output each. Otherwise input is echoed.
 	writes   bool
-	consumed atomic.Int64 // bytes of input
+	consumed atomic.Int64 // bytes of input consumed
 }
 
 type flooder struct {
@@ -37,8 +37,8 @@ func (f flooder) Data(in []byte) int {
 
 func (flooder) Closed() {}
 
-// TestGateLimits: while the log does not become safe, the output that waits and the records that are not safe stay under their limits.
-// Once it is safe all clients are read again.
+// TestGateLimits verifies that held output and uncommitted records stay within their limits while the log does not
+// commit, and that all clients are read again once it does.
 func TestGateLimits(t *testing.T) {
 	for _, c := range []struct {
 		name          string
@@ -46,8 +46,8 @@ func TestGateLimits(t *testing.T) {
 		writes        bool
 		limit         int
 	}{
-		{"output of a client", 1, 8 * SoftOutputLimit, false, SoftOutputLimit},
-		{"output of all", 100, SoftOutputLimit, false, maxHeld},
+		{"output of one client", 1, 8 * SoftOutputLimit, false, SoftOutputLimit},
+		{"output of all clients", 100, SoftOutputLimit, false, maxHeld},
 		{"records", 2, maxHeld * 3 / 4, true, maxHeld},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestGateLimits(t *testing.T) {
 					before = f.consumed.Load()
 				}
 				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.consumed.Load() > most {
-					t.Errorf("portable %v: %d bytes were taken, more than %d", portable, f.consumed.Load(), most)
+					t.Errorf("portable %v: consumed %d bytes, want at most %d", portable, f.consumed.Load(), most)
 				}
 				slow.Close()
 				f.await(t, c.clients*c.each)
@@ -71,17 +71,17 @@ func TestGateLimits(t *testing.T) {
 	}
 }
 
-// await waits until so many bytes were taken.
+// await waits until the given number of bytes has been consumed.
 func (f *floodedNode) await(t *testing.T, bytes int) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); f.consumed.Load() < int64(bytes); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("only %d bytes of %d were taken", f.consumed.Load(), bytes)
+			t.Fatalf("only %d of %d bytes were consumed", f.consumed.Load(), bytes)
 		}
 	}
 }
 
-// flood starts the node and its clients, and returns what ends them.
+// flood starts the driver and its clients, and returns a function that stops them.
 func (f *floodedNode) flood(t *testing.T, portable bool, clients, each int) (done func()) {
 	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &harness{t: t}, keepAlive)
 	if err != nil {
@@ -101,7 +101,7 @@ func (f *floodedNode) flood(t *testing.T, portable bool, clients, each int) (don
 		if err != nil {
 			t.Fatal(err)
 		}
-		all.Go(func() { _, _ = conn.Write(input) }) // await notices what does not arrive
+		all.Go(func() { _, _ = conn.Write(input) }) // await detects missing input
 		all.Go(func() {
 			_, _ = io.Copy(io.Discard, conn)
 			_ = conn.Close()

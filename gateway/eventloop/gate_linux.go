@@ -2,15 +2,15 @@ package eventloop
 
 import "github.com/troupedb/troupe/shard/storage/changelog"
 
-// held are the connections of a loop that have output which waits for the node's log.
+// heldConns tracks the connections of a loop whose output is waiting for a commit.
 type heldConns struct {
 	connList
-	watching  bool   // the log will wake the loop when more is safe
-	committed uint64 // than this
-	wake      func() // does so
+	watching  bool   // the log will call wake when the commit position passes committed
+	committed uint64 // the commit position when the watch was registered
+	wake      func() // wakes the loop
 }
 
-// withhold keeps back what must not leave yet.
+// gateOutput holds back output that depends on uncommitted changes.
 func (c *epollConn) gateOutput() {
 	c.borrowBuffer()
 	if c.applyGate(); c.held != nil && !c.registered {
@@ -19,8 +19,8 @@ func (c *epollConn) gateOutput() {
 	}
 }
 
-// letGo is at the end of a turn: the log's readers get what it has changed, and what may leave
-// by now is sent. It tells whether nobody is left who waits.
+// releaseHeld runs at the end of an iteration. It passes the iteration's changes to the log's readers and sends the
+// output that is now committed. It reports whether all held output has been released.
 func (l *loop) releaseHeld() bool {
 	log := l.driver.gate.Log
 	if log == nil {
@@ -31,14 +31,14 @@ func (l *loop) releaseHeld() bool {
 	return len(l.held.conns) == 0
 }
 
-// release sends what may leave by now.
+// release sends the held output that is now committed, and watches the log if any remains.
 func (h *heldConns) release(log *changelog.Log) {
 	if committed := log.Committed(); len(h.conns) > 0 && (!h.watching || committed != h.committed) {
 		h.drain(func(c *epollConn) {
 			if c.registered = false; c.closed {
 				return
 			}
-			if c.flushAndRequeue(); c.closed { // its session may have left something for the next turn
+			if c.flushAndRequeue(); c.closed { // the closed session may have left work for the next iteration
 				c.loop.post(func() {})
 			}
 		})
@@ -49,7 +49,7 @@ func (h *heldConns) release(log *changelog.Log) {
 	}
 }
 
-// GiveUp implements Driver.
+// CloseHeldConns implements Driver.
 func (d *Epoll) CloseHeldConns() {
 	for _, l := range d.loops {
 		l.post(func() {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// neverSafe answers everything with what is never safe.
+// neverCommitted echoes its input as output that depends on a position that never commits.
 type neverCommitted struct{ c *Conn }
 
 func (u neverCommitted) Data(in []byte) int {
@@ -19,7 +19,7 @@ func (u neverCommitted) Data(in []byte) int {
 
 func (neverCommitted) Closed() {}
 
-// TestGiveUp: a client whose reply can never leave hears that at last.
+// TestCloseHeldConns verifies that a client whose reply is held is disconnected without receiving it.
 func TestCloseHeldConns(t *testing.T) {
 	for _, portable := range []bool{false, true} {
 		d, err := New(Options{Loops: 2, Portable: portable, Log: changelog.New()}, &harness{t: t}, keepAlive)
@@ -45,12 +45,12 @@ func TestCloseHeldConns(t *testing.T) {
 		b := make([]byte, 1)
 		_ = conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 		if n, err := conn.Read(b); n != 0 || err == io.EOF {
-			t.Errorf("portable %v: it has answered %d bytes, or ended: %v", portable, n, err)
+			t.Errorf("portable %v: read %d bytes (error %v), want the reply to be held", portable, n, err)
 		}
 		d.CloseHeldConns()
 		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		if n, err := conn.Read(b); n != 0 || err != io.EOF {
-			t.Errorf("portable %v: %d bytes, %v", portable, n, err)
+			t.Errorf("portable %v: read %d bytes (error %v), want EOF", portable, n, err)
 		}
 	}
 }

@@ -14,10 +14,11 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for what must happen at last.
+// waitTimeout bounds waits for events that must happen.
 const waitTimeout = 60 * time.Second
 
-// smallWindow is the buffer of a client that reads slowly. With less than a segment of loopback, TCP would wait for its timers.
+// smallWindow is the receive buffer size of a slow client. If it were smaller than a loopback segment, TCP would stall
+// on its timers.
 const smallWindow = 64 << 10
 
 func keepAlive() int { return 300 }
@@ -30,31 +31,32 @@ func newPortable(t *testing.T, h Handler) Driver {
 	return d
 }
 
-// house is a Handler whose sessions obey one-letter commands, a line each:
+// harness is a Handler whose sessions execute one-letter commands, one per line:
 //
-//	eTEXT  answers TEXT           bN  answers N bytes
-//	s      pauses, and is resumed by a posted function that answers "s"
-//	p, P   pause for good, P with EndOnHangup
-//	q      answers "bye", then closes        k  closes now
-//	oADDR  pauses, or resumes, the session of that client, if it is of the same loop
-//	cADDR  closes it, likewise
+//   - eTEXT replies with TEXT.
+//   - bN replies with N bytes.
+//   - s pauses, and is resumed by a posted function that replies "s".
+//   - p pauses indefinitely. P does the same with CloseOnHangup set.
+//   - q replies "bye" and then closes. k closes immediately.
+//   - oADDR pauses or resumes that client's session, if it is on the same loop.
+//   - cADDR closes that client's session, if it is on the same loop.
 type harness struct {
 	t          *testing.T
 	driver     Driver
 	addr       string
-	tlsAddr    string // the address that speaks TLS
+	tlsAddr    string // the address that uses TLS, if any
 	iterations atomic.Int64
-	// together is the most arrivals that were shown at once.
+	// maxBatch is the largest number of inputs passed to one Prefetch call.
 	maxBatch atomic.Int64
 
 	mu       sync.Mutex
-	sessions map[string]*echoSession // by the client's address
+	sessions map[string]*echoSession // keyed by client address
 	clients  []net.Conn
 	refuse   bool
 	opened   int
 	closed   int
-	output   int // most bytes of W ever seen
-	done     int // commands done
+	output   int // largest observed size of W
+	done     int // number of commands executed
 }
 
 type echoSession struct {
@@ -62,7 +64,7 @@ type echoSession struct {
 	c          *Conn
 	inside     atomic.Int32
 	ended      atomic.Bool
-	prefetched []byte // what is to come next, as Arrived has it
+	prefetched []byte // input announced by Prefetch that Data must receive next
 }
 
 func (h *harness) NewWorker() any { return new(int) }
@@ -76,11 +78,11 @@ func (h *harness) Prefetch(_ any, list []Input) {
 	h.maxBatch.Store(max(h.maxBatch.Load(), int64(len(list))))
 	for _, a := range list {
 		e, ok := a.Session.(*echoSession)
-		if !ok { // a test has brought its own
+		if !ok { // the test uses its own session type
 			continue
 		}
 		if len(e.prefetched) > 0 {
-			h.t.Error("shown again before it came")
+			h.t.Error("Prefetch was called again before Data")
 		}
 		e.prefetched = append(e.prefetched, a.In...)
 	}
@@ -88,7 +90,7 @@ func (h *harness) Prefetch(_ any, list []Input) {
 
 func (h *harness) Open(c *Conn, worker any) Session {
 	if c.Worker() != worker {
-		h.t.Error("Open is given another worker than the connection has")
+		h.t.Error("Open received a different worker than the connection's")
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,19 +104,19 @@ func (h *harness) Open(c *Conn, worker any) Session {
 	return e
 }
 
-// enter checks that nothing else runs for the session at the moment.
+// enter checks that no other call is running for the session.
 func (e *echoSession) enter() func() {
 	if e.inside.Add(1) != 1 {
-		e.h.t.Error("two calls at once")
+		e.h.t.Error("concurrent calls on one session")
 	}
 	if e.ended.Load() {
-		e.h.t.Error("a call after Closed")
+		e.h.t.Error("call after Closed")
 	}
 	return func() { e.inside.Add(-1) }
 }
 
 func (e *echoSession) Closed() {
-	// Data may be under way: a command closes.
+	// Data may still be running, because a command can close the connection.
 	if !e.ended.CompareAndSwap(false, true) {
 		e.h.t.Error("Closed was called twice")
 	}
@@ -127,10 +129,10 @@ func (e *echoSession) Closed() {
 func (e *echoSession) Data(in []byte) (consumed int) {
 	defer e.enter()()
 	if e.c.Paused() || e.c.Closing() || len(e.c.W.Buf) >= SoftOutputLimit {
-		e.h.t.Error("Data was called on a connection that must wait")
+		e.h.t.Error("Data was called while input should be blocked")
 	}
 	if !bytes.HasPrefix(in, e.prefetched) {
-		e.h.t.Errorf("shown %.20q, given %.20q", e.prefetched, in)
+		e.h.t.Errorf("Prefetch got %.20q, but Data got %.20q", e.prefetched, in)
 	}
 	e.prefetched = nil
 	for !e.c.Paused() && !e.c.Closing() && len(e.c.W.Buf) < SoftOutputLimit {
@@ -179,7 +181,7 @@ func (e *echoSession) do(line string) {
 	}
 }
 
-// beside does something to another session of the loop.
+// controlOther closes, pauses or resumes another session on the same loop.
 func (e *echoSession) controlOther(addr string, closes bool) {
 	e.h.mu.Lock()
 	o := e.h.sessions[addr]
@@ -195,8 +197,7 @@ func (e *echoSession) controlOther(addr string, closes bool) {
 	}
 }
 
-// each runs a test against every driver, and sees to it that nothing is left
-// of it: no session, goroutine or file.
+// eachDriver runs a test against every driver, and checks that it leaks no sessions, goroutines or files.
 func eachDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 	for name, make := range drivers {
 		t.Run(name, func(t *testing.T) {
@@ -218,12 +219,12 @@ func eachDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 			f(t, h)
 			h.driver.Close()
 			if h.opened != h.closed || len(h.sessions) != 0 {
-				t.Errorf("%d sessions were opened, %d closed", h.opened, h.closed)
+				t.Errorf("%d sessions were opened, but %d closed", h.opened, h.closed)
 			}
 			for _, c := range h.clients {
 				c.Close()
 			}
-			h.await("goroutines and files are given back", func() bool {
+			h.await("goroutines and files to be released", func() bool {
 				return runtime.NumGoroutine() <= goroutines && openFiles() <= files
 			})
 		})
@@ -235,12 +236,12 @@ func (h *harness) await(what string, ok func() bool) {
 	h.t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("not in time: %s", what)
+			h.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// client is one that a test plays.
+// client is the client side of a test connection.
 type client struct {
 	*net.TCPConn
 	h   *harness
@@ -284,20 +285,20 @@ func (c *client) expect(lines ...string) {
 	}
 }
 
-// expectEnd reads to the end of the stream and wants n bytes before it.
+// expectEnd reads until EOF and checks that n bytes came before it.
 func (c *client) expectEnd(n int) {
 	c.h.t.Helper()
 	got, err := io.Copy(io.Discard, c.in)
 	if err != nil || got != int64(n) {
-		c.h.t.Fatalf("got %d bytes (%v), want %d and the end", got, err, n)
+		c.h.t.Fatalf("got %d bytes (%v), want %d and EOF", got, err, n)
 	}
 }
 
-// session returns the server's side of a client.
+// session returns the server side of the client's connection.
 func (c *client) session() *echoSession {
 	c.h.t.Helper()
 	var e *echoSession
-	c.h.await("the session is open", func() bool {
+	c.h.await("the session to open", func() bool {
 		c.h.mu.Lock()
 		defer c.h.mu.Unlock()
 		e = c.h.sessions[c.LocalAddr().String()]
@@ -306,7 +307,7 @@ func (c *client) session() *echoSession {
 	return e
 }
 
-// hold stops the client's loop until the function it returns is called.
+// hold blocks the client's loop until release is called.
 func (c *client) hold() (release func()) {
 	held, free := make(chan struct{}), make(chan struct{})
 	c.session().c.PostLoop(func() {

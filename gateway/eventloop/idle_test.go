@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// An idle connection may take this many bytes, its session included: with the
-// portable driver it has two goroutines.
+// These constants limit the memory of an idle connection and its session, in bytes. The portable driver needs more,
+// because it has two goroutines per connection.
 const (
 	maxIdle         = 20 << 10
 	maxIdlePortable = 32 << 10
@@ -30,11 +30,11 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 			}
 			defer g.Stop()
 			const conns = 400
-			openClients(t, g, 20) // what the first ones make is not theirs
+			openClients(t, g, 20) // warm up, to exclude one-time allocations
 			before := inUse()
 			openClients(t, g, conns)
-			each := (int64(inUse()) - int64(before)) / conns // the test's own ends included
-			t.Logf("%d bytes for a connection", each)
+			each := (int64(inUse()) - int64(before)) / conns // includes the client side of each connection
+			t.Logf("%d bytes per connection", each)
 			if each > most {
 				t.Errorf("an idle connection takes %d bytes", each)
 			}
@@ -42,7 +42,7 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 	}
 }
 
-// open opens connections that have said something.
+// openClients opens n connections and runs two commands on each.
 func openClients(t *testing.T, g *server.Gateway, n int) {
 	t.Helper()
 	reply := make([]byte, 100)

@@ -8,29 +8,28 @@ import (
 )
 
 const (
-	// firstRoom is the most memory that a LargeRead takes before anything has arrived. After
-	// that it takes roomFactor times as much as has arrived, so nobody gets memory for an
-	// announcement alone.
+	// initialLargeRead is the most memory that a LargeRead allocates up front. After that it allocates largeReadGrowth
+	// times the number of bytes received, so a client cannot claim more memory just by announcing a large length.
 	initialLargeRead = 16 << 20
 	largeReadGrowth  = 4
 )
 
-// LargeRead reads a long piece of input of known length into an extent, which a shard can take
-// over as a value. The zero value reads nothing.
+// LargeRead reads a large input of known length directly into an extent, which a shard can then adopt as a value
+// without copying. The zero value is inactive.
 type LargeRead struct {
-	size   int // 0: nothing is read
+	size   int // 0 if inactive
 	extent *data.Extent
 	target ReadTarget
 }
 
-// Active tells whether something is being read.
+// Active reports whether a read is in progress.
 func (t *LargeRead) Active() bool { return t.size > 0 }
 
-// Size returns how many bytes are being read, 0: none.
+// Size returns the total length of the read in progress, or 0 if there is none.
 func (t *LargeRead) Size() int { return t.size }
 
-// Begin makes c read size bytes, of which begin has arrived already. The session must have
-// consumed all of its input. total, if not nil, counts what has arrived until Take or Drop.
+// Begin starts reading size bytes from c, of which prefix has already arrived. The session must have consumed all of
+// its input. If total is not nil, the bytes received are counted in it until Take or Release is called.
 func (t *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64) {
 	t.size, t.extent = size, data.NewExtent(min(size, max(initialLargeRead, len(prefix)+1)))
 	t.target = ReadTarget{Buf: t.buffer(), Total: total}
@@ -40,8 +39,8 @@ func (t *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64)
 
 func (t *LargeRead) buffer() []byte { return t.extent.Bytes()[:min(t.size, len(t.extent.Bytes()))] }
 
-// Whole tells whether all has arrived. Otherwise it makes room for more. Call it whenever the
-// session is called while the read is active.
+// Complete reports whether all bytes have arrived. If not, it grows the buffer and continues the read. Call it each
+// time the session is called while the read is active.
 func (t *LargeRead) Complete(c *Conn) bool {
 	if t.target.Filled == t.size {
 		return true
@@ -55,7 +54,7 @@ func (t *LargeRead) Complete(c *Conn) bool {
 	return false
 }
 
-// Take returns what was read and the extent that holds it, which the caller owns then.
+// Take ends the read and returns the extent and the bytes that were read into it. The caller owns the extent.
 func (t *LargeRead) Take() (*data.Extent, []byte) {
 	e, all := t.extent, t.target.Buf
 	t.extent = nil
@@ -63,7 +62,7 @@ func (t *LargeRead) Take() (*data.Extent, []byte) {
 	return e, all
 }
 
-// Drop ends the read and releases its memory.
+// Release ends the read and frees its memory.
 func (t *LargeRead) Release() {
 	if t.target.Total != nil {
 		t.target.Total.Add(-int64(t.target.Filled))

@@ -8,26 +8,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On a machine with few processors it costs more to wake a second loop than to do its work. So the only loop of a driver may
-// be nested in that of another one, which then runs its turns within its own. The nested loop's goroutine stands by. It takes over
-// while the outer loop is held up, and while turns are long. (Three nodes with copies on two processors, SET at pipeline 1,
-// alternating runs with and without: 0.8 x CPU a command, 1.2 x commands.)
+// On a machine with few CPUs, waking a second loop costs more than doing its work. A driver's only loop can therefore
+// be nested in the only loop of another driver, which then runs the nested loop's iterations as part of its own. The
+// nested loop's goroutine stays on standby, and takes over while the outer loop is stalled or while iterations are
+// long.
+//
+// In an A/B test (three replicated nodes on two CPUs, SET without pipelining), nesting cut CPU time per command by 20%
+// and raised throughput by 20%.
 
 const (
-	// heldUp is after how long in one turn, or up to twice that, an outer loop is held up.
+	// outerStallTimeout is how long one iteration of the outer loop may take before the loop counts as stalled.
+	// Detection can take up to twice as long.
 	outerStallTimeout = 10 * time.Millisecond
-	// busyFor is how long a nested loop keeps to its own goroutine after it had more input than one turn takes.
+	// nestedBusyPeriod is how long a nested loop stays on its own goroutine after it had more input than fits in one
+	// iteration.
 	nestedBusyPeriod = 100 * time.Millisecond
 )
 
-// nesting is what a driver has for a loop that is nested in its own.
+// nesting is the state that an outer driver keeps for the loop nested in it.
 type nesting struct {
 	nested atomic.Pointer[nestedLoop]
-	// turns grows at the begin and at the end of each turn, so it is odd during one. It stays odd when the loop has ended.
+	// iterations is incremented at the start and at the end of each iteration, so it is odd during one. It stays odd
+	// after the loop has stopped.
 	iterations atomic.Uint64
 }
 
-// step counts the begin or the end of a turn.
+// step records the start or end of an iteration, and wakes the nested loop's goroutine if it is parked.
 func (h *nesting) step() {
 	h.iterations.Add(1)
 	if in := h.nested.Load(); in != nil && in.parked.Load() {
@@ -35,18 +41,18 @@ func (h *nesting) step() {
 	}
 }
 
-// nested is a loop whose turns an outer loop may run.
+// nestedLoop is a loop whose iterations may be run by an outer loop.
 type nestedLoop struct {
 	loop, outer *loop
-	nonBlocking func() bool // see Options.Quick
+	nonBlocking func() bool // see Options.NonBlocking
 
-	runMu    sync.Mutex  // held by who runs the loop's turns
-	handBack atomic.Bool // the outer loop leaves the next turn to the nested loop's goroutine
-	parked   atomic.Bool // that waits for the outer loop's next turn
+	runMu    sync.Mutex  // held by the goroutine that runs the loop's iterations
+	handBack atomic.Bool // the outer loop wants the nested loop's goroutine to take over
+	parked   atomic.Bool // the nested loop's goroutine is waiting for the next outer iteration
 	wakeup   chan struct{}
 }
 
-// nest nests a loop in that of o.Outer. It returns nil unless both drivers have one loop.
+// nest nests l in the loop of o.Outer. It returns nil unless both are epoll drivers with exactly one loop.
 func nest(l *loop, o *Options) *nestedLoop {
 	d, ok := o.Outer.(*Epoll)
 	if !ok || len(d.loops) != 1 || o.Loops != 1 {
@@ -64,7 +70,7 @@ func (nl *nestedLoop) wake() {
 	}
 }
 
-// runTurn runs a turn of the nested loop. The outer loop calls it when the nested loop has events.
+// runIteration runs one iteration of the nested loop. The outer loop calls it when the nested loop has events.
 func (nl *nestedLoop) runIteration() {
 	if nl.handBack.Load() || !nl.runMu.TryLock() {
 		return
@@ -72,7 +78,7 @@ func (nl *nestedLoop) runIteration() {
 	defer nl.runMu.Unlock()
 	l, n := nl.loop, 0
 	if nl.nonBlocking() && !l.stopping {
-		nl.outer.wakePending.Store(true) // what the turn posts to the outer loop is run in the outer loop's turn, and need not wake it
+		nl.outer.wakePending.Store(true) // the outer loop is already awake, so posts to it need no wakeup
 		n = l.poll(0, 0)
 		l.iterate(n)
 	}
@@ -82,13 +88,13 @@ func (nl *nestedLoop) runIteration() {
 	}
 }
 
-// run is the nested loop's own goroutine.
+// run is the body of the nested loop's own goroutine.
 func (nl *nestedLoop) run() {
 	l, iterations := nl.loop, &nl.outer.driver.nesting.iterations
 	defer l.driver.wg.Done()
 	nl.runMu.Lock()
 	defer nl.runMu.Unlock()
-	var stuck uint64 // the outer loop's turn that has held it up
+	var stuck uint64 // the outer iteration that was found to be stalled
 	var busy time.Time
 	for !l.stopping {
 		if len(l.pending.conns) > 0 {
@@ -103,13 +109,14 @@ func (nl *nestedLoop) run() {
 	l.shutdown()
 }
 
-// standBy leaves the turns to the outer loop, until that wants to be rid of them or is held up. In that case it returns the outer loop's turn.
+// standBy lets the outer loop run the iterations until it hands them back or stalls. After a stall it returns the outer
+// loop's iteration counter, and otherwise 0.
 func (nl *nestedLoop) standBy() (stuck uint64) {
 	nl.handBack.Store(false)
 	nl.runMu.Unlock()
 	defer nl.runMu.Lock()
 	iterations := &nl.outer.driver.nesting.iterations
-	if !nl.watch(unix.EPOLL_CTL_ADD) { // which reports what is ready already
+	if !nl.watch(unix.EPOLL_CTL_ADD) { // adding also reports events that are already pending
 		return iterations.Load()
 	}
 	defer nl.watch(unix.EPOLL_CTL_DEL)
@@ -126,7 +133,7 @@ func (nl *nestedLoop) standBy() (stuck uint64) {
 		if seen%2 == 1 && iterations.Load() == seen {
 			return seen
 		}
-		if nl.parked.Store(true); iterations.Load() == seen { // an idle node is not woken for this
+		if nl.parked.Store(true); iterations.Load() == seen { // park, so that the timer does not wake an idle node
 			<-nl.wakeup
 		}
 		nl.parked.Store(false)
@@ -134,7 +141,8 @@ func (nl *nestedLoop) standBy() (stuck uint64) {
 	return 0
 }
 
-// watch makes the outer loop hear of the nested loop's events, or ends that, and tells whether it could.
+// watch adds the nested loop's epoll descriptor to the outer loop's epoll set or removes it, and reports whether it
+// succeeded.
 func (nl *nestedLoop) watch(operation int) bool {
 	nl.outer.mu.Lock()
 	defer nl.outer.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tells answers each line with whose goroutine has read it.
+// threadReporter answers each line with the loop that read it: "outer" or "own".
 type threadReporter struct {
 	c     *Conn
-	outer *atomic.Int64 // the thread of the outer loop's loop
+	outer *atomic.Int64 // thread ID of the outer loop
 }
 
 func (v threadReporter) Closed() {}
@@ -28,7 +28,7 @@ func (v threadReporter) Data(in []byte) int {
 	return n
 }
 
-// A nested loop is served whatever its outer loop does, and by the outer loop whenever that can.
+// A nested loop is served whatever its outer loop is doing, and by the outer loop whenever possible.
 func TestNested(t *testing.T) {
 	outer, err := NewEpoll(Options{Loops: 1}, &harness{}, keepAlive)
 	if err != nil {
@@ -75,7 +75,7 @@ func TestNested(t *testing.T) {
 	until("", "own")
 	slow.Store(false)
 	until(strings.Repeat("x", 16*ReadBufferSize), "outer")
-	time.Sleep(5 * outerStallTimeout) // so that the nested loop's goroutine is parked
+	time.Sleep(5 * outerStallTimeout) // let the nested loop's goroutine park
 	outer.Close()
 	until("", "own")
 }

@@ -4,8 +4,8 @@ package eventloop
 
 import "net"
 
-// Pair returns two connected ends. The driver of systems without sockets of this kind
-// adopts any connection.
+// SocketPair returns the two ends of an in-memory pipe. This platform has no socketpair, but its driver can adopt any
+// net.Conn.
 func Pair() (a, b net.Conn, err error) {
 	a, b = net.Pipe()
 	return a, b, nil

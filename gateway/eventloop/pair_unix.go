@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// Pair returns two connected sockets.
+// SocketPair returns two connected Unix sockets.
 func SocketPair() (a, b net.Conn, err error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -20,7 +20,7 @@ func SocketPair() (a, b net.Conn, err error) {
 		syscall.CloseOnExec(fd)
 		f := os.NewFile(uintptr(fd), "pair")
 		c, fileErr := net.FileConn(f)
-		f.Close() // FileConn has its own
+		f.Close() // FileConn has duplicated the descriptor
 		if fileErr != nil {
 			err = fmt.Errorf("socket pair: %w", fileErr)
 		}

@@ -10,38 +10,35 @@ import (
 )
 
 const (
-	// portableRead is what a connection reads at first; an idle one keeps it.
+	// portableReadSize is the initial size of a connection's read buffer, and its size while the connection is idle.
 	portableReadSize = 1 << 10
-	// readAhead is how much input of a paused connection is taken in order to
-	// notice that its client hangs up. If the client sends more while it waits for a reply, a hangup is
-	// noticed after the reply.
+	// readAhead is how much input is buffered for a paused connection in order to detect a hangup. If the client sends
+	// more while it waits for a reply, a hangup is only detected after the reply.
 	readAhead = 1 << 20
-	// writeStep is how much is written at once, so that what is unsent is known.
+	// writeChunkSize limits the size of each write, so that the count of unsent bytes stays up to date.
 	writeChunkSize = 256 << 10
-	// closeGrace is how long the sockets may take to accept the last output when
-	// the driver is closed.
+	// closeGrace is how long sockets get to accept their remaining output when the driver is closed.
 	closeGrace = 100 * time.Millisecond
 )
 
-// Portable is the driver for every system: three goroutines for a connection
-// at most. One owns it and is its loop, one reads, and one writes while there
-// is something to write.
+// Portable is the Driver that works on every platform. It uses up to three goroutines per connection: one that acts as
+// the connection's loop, a reader, and a writer that only runs while there is output.
 type Portable struct {
 	handler      Handler
-	keepAlive    func() int // seconds, 0: off
+	keepAlive    func() int // in seconds; 0 disables keepalives
 	stop         chan struct{}
 	wg           sync.WaitGroup
 	acceptErrors AcceptErrorLog
 	gate         OutputGate
-	held         sync.Map // connections with output that waits for the log
+	held         sync.Map // connections whose output is waiting for a commit
 
 	mu        sync.Mutex
 	closed    bool
 	listeners []net.Listener
 }
 
-// NewPortable returns a driver without listeners. keepAlive gives the TCP
-// keepalive of new connections in seconds, 0 for none.
+// NewPortable returns a portable driver with no listeners. keepAlive returns the TCP keepalive interval for new
+// connections in seconds, or 0 to disable keepalives.
 func NewPortable(o Options, h Handler, keepAlive func() int) *Portable {
 	return &Portable{handler: h, keepAlive: keepAlive, stop: make(chan struct{}), gate: OutputGate{Log: o.Log}}
 }
@@ -70,7 +67,7 @@ func (d *Portable) accept(l net.Listener, open Opener) {
 			return
 		}
 		d.acceptErrors.Report(err)
-		select { // too many files, say: others may close theirs
+		select { // probably out of file descriptors; wait for some to be closed
 		case <-d.stop:
 			return
 		case <-time.After(acceptBackoff):
@@ -78,7 +75,7 @@ func (d *Portable) accept(l net.Listener, open Opener) {
 	}
 }
 
-// start serves a connection until it ends or the driver is closed.
+// start serves conn in the background until it or the driver is closed.
 func (d *Portable) start(conn net.Conn, open Opener) {
 	c := &portableConn{driver: d, sock: conn, open: open, wake: make(chan struct{}, 1)}
 	c.drv, c.gate = c, &d.gate
@@ -90,7 +87,7 @@ func (d *Portable) start(conn net.Conn, open Opener) {
 	if t, ok := conn.(*net.TCPConn); ok {
 		s := d.keepAlive()
 		idle := time.Duration(s) * time.Second
-		// A hint: a socket that does not take it still works.
+		// The socket works without keepalives, so an error is ignored.
 		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{
 			Enable: s > 0, Idle: idle, Interval: max(idle/keepAliveProbes, time.Second), Count: keepAliveProbes,
 		})
@@ -98,7 +95,7 @@ func (d *Portable) start(conn net.Conn, open Opener) {
 	d.wg.Go(c.run)
 }
 
-// Refuse implements Driver.
+// CloseListeners implements Driver.
 func (d *Portable) CloseListeners() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -137,35 +134,35 @@ func (d *Portable) Close() {
 	d.wg.Wait()
 }
 
-// portableConn is a connection with its own goroutines.
+// portableConn is a connection that is served by its own goroutines.
 type portableConn struct {
 	Conn
 	driver       *Portable
 	sock         net.Conn
 	open         Opener
-	wake         chan struct{} // something is in box
-	consumed     chan struct{} // what was read has been taken
+	wake         chan struct{} // signals that inbox has changed
+	consumed     chan struct{} // tells the reader that its last chunk has been consumed
 	ioGoroutines sync.WaitGroup
-	chunk        []byte // what was read and is not taken, the reader's memory
-	free         []byte // an output buffer that is not in use
-	inFlight     int    // bytes that the writer has, as of its last report
+	chunk        []byte // unconsumed input; aliases the reader's buffer
+	free         []byte // a spare output buffer
+	inFlight     int    // bytes that the writer has yet to write, as of its last report
 
 	mu         sync.Mutex
 	inbox      connInbox
-	loopExited bool // the connection has ended, and no goroutine is its owner
+	loopExited bool // the connection is closed and no goroutine is draining posted functions
 }
 
-// box is what other goroutines have for the owner.
+// connInbox holds the events that other goroutines have queued for a connection's loop.
 type connInbox struct {
 	posted []func()
 	chunk  []byte
-	eof    bool // no more input, or a failed socket
+	eof    bool // the input has ended or the socket has failed
 	failed bool
 	wrote  int    // bytes written
-	buf    []byte // the writer has ended and gives it back
+	buf    []byte // the output buffer, returned when the writer finishes
 }
 
-// run is the owner: a turn after another.
+// run is the connection's loop.
 func (c *portableConn) run() {
 	h := c.driver.handler
 	c.worker = h.NewWorker()
@@ -193,8 +190,8 @@ func (c *portableConn) run() {
 	c.ioGoroutines.Wait()
 }
 
-// linger is the owner of a connection that has ended, until nothing is posted. Sagas that its client has begun go on that way, and
-// give their locks back.
+// drainPosted runs the functions posted to a closed connection until none are left. This lets the transactions that its
+// client started finish and release their locks.
 func (c *portableConn) drainPosted() {
 	for {
 		c.mu.Lock()
@@ -211,7 +208,7 @@ func (c *portableConn) drainPosted() {
 	}
 }
 
-// turn takes what is in the box and works on it.
+// iterate empties the inbox and handles its events.
 func (c *portableConn) iterate() {
 	c.mu.Lock()
 	got := c.inbox
@@ -236,7 +233,7 @@ func (c *portableConn) iterate() {
 	}
 }
 
-// work gives the session what it has not seen, until it has all or must stop.
+// process passes input to the session until none is left or input is blocked.
 func (c *portableConn) process() {
 	c.flushAndMaybeClose()
 	for !c.closed && !c.inputBlocked(c.inFlight) && (c.unprocessed || c.chunk != nil) {
@@ -251,7 +248,7 @@ func (c *portableConn) process() {
 	switch {
 	case c.closed:
 	case c.closing:
-		c.releaseChunk() // a socket closed over unread input takes back the last reply
+		c.releaseChunk() // closing a socket with unread input can drop the final reply
 	case !c.hangup:
 		c.bufferWhilePaused()
 	case c.paused && c.CloseOnHangup:
@@ -262,7 +259,7 @@ func (c *portableConn) process() {
 	}
 }
 
-// lookAhead takes input of a paused connection out of the reader's way.
+// bufferWhilePaused buffers the input of a paused connection, so that the reader can continue and detect a hangup.
 func (c *portableConn) bufferWhilePaused() {
 	if c.paused && c.CloseOnHangup && c.chunk != nil && c.target == nil && len(c.in) < readAhead {
 		c.in = append(c.in, c.chunk...)
@@ -271,7 +268,7 @@ func (c *portableConn) bufferWhilePaused() {
 	}
 }
 
-// release lets the reader go on.
+// releaseChunk returns the current chunk to the reader, which can then read again.
 func (c *portableConn) releaseChunk() {
 	if c.chunk != nil {
 		c.chunk = nil
@@ -279,8 +276,8 @@ func (c *portableConn) releaseChunk() {
 	}
 }
 
-// reader reads as long as what it has read is taken. Its buffer grows for a
-// client that fills it, and shrinks when that is over.
+// readLoop reads from the socket, waiting after each read until the chunk has been consumed. Its buffer grows while the
+// client fills it, and shrinks again afterwards.
 func (c *portableConn) readLoop() {
 	buf := make([]byte, portableReadSize)
 	for {
@@ -307,14 +304,14 @@ func (c *portableConn) readLoop() {
 	}
 }
 
-// tell puts something into the owner's box.
+// notify updates the inbox under the mutex and wakes the connection's loop.
 func (c *portableConn) notify(f func(b *connInbox)) {
 	c.mu.Lock()
 	f(&c.inbox)
 	c.mu.Unlock()
 	select {
 	case c.wake <- struct{}{}:
-	default: // it is awake already
+	default: // a wakeup is already pending
 	}
 }
 
@@ -337,10 +334,10 @@ func (c *portableConn) postLoop(f func()) {
 
 func (c *portableConn) borrowBuffer() {}
 
-// resume implements connDriver: the turn goes on with what is unread.
+// resume implements connDriver. It triggers an iteration, which processes any buffered input.
 func (c *portableConn) resume() { c.notify(func(*connInbox) {}) }
 
-// settle sends what was written and ends a connection that has sent its last.
+// flushAndMaybeClose flushes the output, and closes the connection if it is closing and everything has been sent.
 func (c *portableConn) flushAndMaybeClose() {
 	c.flush()
 	if !c.closed && c.closing && c.inFlight == 0 && c.held == nil {
@@ -348,7 +345,7 @@ func (c *portableConn) flushAndMaybeClose() {
 	}
 }
 
-// flush implements connDriver: the writer gets all there is, unless it is busy.
+// flush implements connDriver. It hands all output to a new writer goroutine, unless one is still running.
 func (c *portableConn) flush() {
 	if c.closed {
 		return
@@ -364,8 +361,8 @@ func (c *portableConn) flush() {
 	c.updateUnsent(c.inFlight)
 }
 
-// withhold keeps back what must not leave yet, and sees to it that it is looked at again: a
-// turn flushes.
+// gateOutput holds back output that depends on uncommitted changes. It schedules an iteration, and with it another
+// flush, for when the commit position advances.
 func (c *portableConn) gateOutput() {
 	if committed := c.applyGate(); c.held != nil && !c.registered {
 		c.registered = true
@@ -377,7 +374,7 @@ func (c *portableConn) gateOutput() {
 	}
 }
 
-// GiveUp implements Driver.
+// CloseHeldConns implements Driver.
 func (d *Portable) CloseHeldConns() {
 	d.held.Range(func(c, _ any) bool {
 		conn := c.(*portableConn)
@@ -390,7 +387,7 @@ func (d *Portable) CloseHeldConns() {
 	})
 }
 
-// write sends one buffer.
+// write sends one buffer and reports its progress to the inbox.
 func (c *portableConn) write(out []byte) {
 	for rest := out; len(rest) > 0; {
 		step := rest[:min(len(rest), writeChunkSize)]
@@ -409,16 +406,16 @@ func (c *portableConn) write(out []byte) {
 	}
 }
 
-// lastOutput does what was posted and lets the socket take what it still does.
+// finalFlush runs the posted functions and gives the socket up to closeGrace to accept the remaining output.
 func (c *portableConn) finalFlush() {
-	_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // if it cannot be set, the socket is gone
+	_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // only fails if the socket is already closed
 	c.closing = true
 	for c.iterate(); !c.closed; c.iterate() {
 		<-c.wake
 	}
 }
 
-// shut implements connDriver.
+// close implements connDriver.
 func (c *portableConn) close() {
 	if c.closed {
 		return
@@ -434,7 +431,8 @@ func (c *portableConn) close() {
 	}
 }
 
-// detach implements connDriver. The reader waits until its last input is taken, and ends then.
+// detach implements connDriver. The reader is blocked until its last chunk is consumed, so it exits without touching
+// the socket again.
 func (c *portableConn) detach() (net.Conn, error) {
 	sock := c.sock
 	c.sock = noSocket{}
@@ -442,7 +440,7 @@ func (c *portableConn) detach() (net.Conn, error) {
 	return sock, nil
 }
 
-// noSocket is in the place of a socket that others have now.
+// noSocket replaces a detached socket, so that closing the connection leaves the socket open.
 type noSocket struct{ net.Conn }
 
 // Close implements net.Conn.

@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unanswered tells whether the system has had to send again what was written to a wire, and still has no acknowledgement. Then the other machine is gone, or
-// the way there is: one that is only busy, or whose process stands still, acknowledges. It takes 200 ms at least to find that out.
+// Retransmitting reports whether the kernel has retransmitted data on w and still has no acknowledgement. That means
+// the remote machine or the network path is down, because a machine still acknowledges packets while its process is
+// busy or paused. Detection takes at least 200 ms.
 func Retransmitting(w SocketWriter) (retransmitting bool) {
 	withSocket(w, func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
@@ -17,13 +18,13 @@ func Retransmitting(w SocketWriter) (retransmitting bool) {
 	return retransmitting
 }
 
-// WireLost is Lost for a wire.
+// WriterUnreachable is like Unreachable, for a SocketWriter.
 func WriterUnreachable(w SocketWriter) (result bool) {
 	withSocket(w, func(fd uintptr) { result = unreachable(int(fd)) })
 	return result
 }
 
-// withSocket calls look with the socket that leads to the other machine, if a wire has one.
+// withSocket calls f with the descriptor of the network socket behind w, if there is one.
 func withSocket(w SocketWriter, f func(fd uintptr)) {
 	var underlying net.Conn
 	switch w := w.(type) {
@@ -38,33 +39,38 @@ func withSocket(w SocketWriter, f func(fd uintptr)) {
 	}
 	if c, ok := underlying.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(f) // it fails if the connection is closed
+			_ = raw.Control(f) // fails if the connection is closed
 		}
 	}
 }
 
-// Abort ends a connection now, with what the system has not got across yet. After Close it would try for minutes to deliver that.
+// Abort resets the connection immediately and discards undelivered data. After a regular Close, the kernel would keep
+// trying to deliver that data for minutes.
 func Abort(c *Conn) {
 	if !c.closed {
-		_ = unix.SetsockoptLinger(c.FD(), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}) // it ends in any case
+		// The connection is closed either way.
+		_ = unix.SetsockoptLinger(c.FD(), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	}
 	c.Close()
 }
 
-// lostAfter is how many packets in a row get no answer before the way to a machine counts as lost. That takes three seconds at least.
+// maxUnackedPackets is the number of consecutive unacknowledged packets after which a machine counts as unreachable.
+// Reaching it takes at least three seconds.
 const maxUnackedPackets = 4
 
-// Probe makes the system ask each second whether the machine of an idle connection is there, and end the connection if the way is lost.
+// EnableProbes makes the kernel send a keepalive probe every second while the connection is idle, and close the
+// connection if the remote machine is unreachable.
 func EnableProbes(c *Conn) {
-	// A socket that does not take these still works.
+	// The socket works without these options, so errors are ignored.
 	_ = unix.SetsockoptInt(c.FD(), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 1)
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, 1)
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, maxUnackedPackets)
 }
 
-// Lost tells whether the way is lost for a connection that has something to send, which the system would try for a quarter of an hour. A machine
-// whose process does not read is not lost: it answers that it has no room.
+// Unreachable reports whether the remote machine has stopped acknowledging a connection that has data to send. On its
+// own, the kernel would keep retrying for about 15 minutes. A machine whose process has merely stopped reading is not
+// unreachable, because it still acknowledges with a zero window.
 func Unreachable(c *Conn) bool { return unreachable(c.FD()) }
 
 func unreachable(fd int) bool {

@@ -2,17 +2,17 @@
 
 package eventloop
 
-// Unanswered is false where the system is not asked whether it has had to send again what was written to a wire.
+// Retransmitting always returns false on this platform, where TCP state is not inspected.
 func Retransmitting(SocketWriter) bool { return false }
 
-// Abort is Close where the system is not told to drop what it has not got across yet.
+// Abort is the same as Close on this platform. Undelivered data is not discarded.
 func Abort(c *Conn) { c.Close() }
 
-// Probe does nothing where the system is not asked whether the way to a machine is lost.
+// EnableProbes does nothing on this platform.
 func EnableProbes(*Conn) {}
 
-// Lost is false there.
+// Unreachable always returns false on this platform.
 func Unreachable(*Conn) bool { return false }
 
-// WireLost is Lost for a wire.
+// WriterUnreachable always returns false on this platform.
 func WriterUnreachable(SocketWriter) bool { return false }

@@ -3,28 +3,28 @@ package eventloop
 import "golang.org/x/sys/unix"
 
 const (
-	// maxTogether is how many connections are read before the first of them is served.
+	// maxReadBatch is the maximum number of connections that are read before the first of them is served.
 	maxReadBatch = 16
-	// leastRead is how much room in the loop's buffer each of them has, at least.
+	// minReadSpace is the minimum free space in the loop's read buffer for each connection of a batch.
 	minReadSpace = ReadBufferSize / 2
-	// leastWrite is how much room in the shared write buffer each of them has, at least.
+	// minWriteSpace is the minimum free space in the shared write buffer for each connection of a batch.
 	minWriteSpace = writeBufferSize / 2
 )
 
-// arrivals are connections that the loop reads before it serves the first of them, so that the
-// handler can prefetch what all of their commands need. Their inputs stand one behind the other
-// in the loop's read buffer, and nothing else is read into it until all are served. Their replies
-// stand in the shared write buffer in the same way and are sent after the last is served: a
-// client process with many connections is woken by the first reply and finds the others there.
-// (Three nodes, 50 slot-aware clients, pipeline 1, alternating runs with and without: 0.95 x CPU
-// a SET, 0.97 x a GET.)
+// readBatch is a set of connections that the loop reads before it serves any of them, so that the handler can prefetch
+// memory for all their commands at once.
+//
+// Their inputs are stored back to back in the loop's read buffer, which must not be reused until all of them have been
+// served. Their replies are packed into the shared write buffer in the same way and sent after the last connection is
+// served, so a client process with many connections wakes once and finds all its replies. In an A/B test (three nodes,
+// 50 slot-aware clients, no pipelining), batching cut CPU time by 5% per SET and 3% per GET.
 type readBatch struct {
 	conns  []*epollConn
 	inputs []Input
 }
 
-// arrived reads and serves the first connections among the events, if they have nothing but
-// input to be read, and returns how many it has served.
+// serveBatch reads and serves the connections at the front of events that only have input pending. It returns the
+// number of events handled.
 func (l *loop) serveBatch(events []unix.EpollEvent) int {
 	if len(events) < 2 {
 		return 0
@@ -38,7 +38,7 @@ func (l *loop) serveBatch(events []unix.EpollEvent) int {
 		}
 		n, errno := c.read(rest)
 		if errno != 0 || n == 0 {
-			break // event meets it again and handles it
+			break // handleEvent repeats the read and handles the result
 		}
 		c.readable = n == len(rest) || c.hangup
 		c.batchInput, rest = rest[:n:n], rest[n:]
@@ -58,9 +58,9 @@ func (l *loop) serveBatch(events []unix.EpollEvent) int {
 	return served
 }
 
-// serve serves connections whose input was read, and then sends their replies.
+// serveConns serves connections whose input has been read, and then sends their replies.
 func (l *loop) serveConns(conns []*epollConn) {
-	if cap(l.writeBuf) < minWriteSpace { // it had grown too large to be kept
+	if cap(l.writeBuf) < minWriteSpace { // the previous buffer grew too large to be retained
 		l.writeBuf = make([]byte, 0, writeBufferSize)
 	}
 	full, unsent := l.writeBuf, 0
@@ -82,7 +82,8 @@ func (l *loop) serveConns(conns []*epollConn) {
 	}
 }
 
-// stack leaves the room behind a connection's output in the shared write buffer to the next one.
+// reserveOutput leaves the connection's output in the shared write buffer and makes the space after it available to the
+// next connection.
 func (c *epollConn) reserveOutput() {
 	switch n := len(c.W.Buf); {
 	case c.ownsBuf || cap(c.W.Buf) > maxRetainedWriteBuf:
@@ -93,8 +94,8 @@ func (c *epollConn) reserveOutput() {
 	}
 }
 
-// readsAhead tells whether the events ask for nothing but to read from the socket. Two polls of
-// one turn may report the same connection: it is read once.
+// canBatchRead reports whether the events require nothing but a read from the socket. Two polls in one iteration may
+// report the same connection, which must be read only once.
 func (c *epollConn) canBatchRead(events uint32) bool {
 	return events&unix.EPOLLIN != 0 && events&^(unix.EPOLLIN|unix.EPOLLOUT) == 0 &&
 		len(c.batchInput) == 0 && !c.ownsBuf && !c.hangup && !c.unprocessed && !c.shortRead && c.target == nil && !c.inputBlocked(0)

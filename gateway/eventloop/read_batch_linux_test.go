@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// eachLoop is each for the drivers whose loops have several connections.
+// eachEpollDriver is like eachDriver, but only for drivers whose loops serve several connections.
 func eachEpollDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		if len(h.driver.Workers()) > 0 {
@@ -29,7 +29,7 @@ func (h *harness) sameLoop(n int) []*client {
 	}
 }
 
-// sharedBuffer returns the size of the write buffer of the client's loop.
+// sharedBuffer returns the capacity of the write buffer of the client's loop.
 func (c *client) sharedBuffer() int {
 	size := make(chan int)
 	e := c.session().c.drv.(*epollConn)
@@ -37,25 +37,25 @@ func (c *client) sharedBuffer() int {
 	return <-size
 }
 
-// bufferStays looks at the shared write buffer; check tells whether it is as large again.
+// watchSharedBuffer records the size of the shared write buffer. check fails the test if the size has changed.
 func (c *client) watchSharedBuffer() (check func()) {
 	before := c.sharedBuffer()
 	return func() {
 		c.h.t.Helper()
 		if after := c.sharedBuffer(); after != before {
-			c.h.t.Errorf("the shared write buffer has %d bytes, had %d", after, before)
+			c.h.t.Errorf("the shared write buffer has %d bytes, want %d", after, before)
 		}
 	}
 }
 
-// What many clients have sent while their loop was busy is shown before it is given, and
-// each of them gets its own answers, whatever those before it did.
+// Input that many clients send while their loop is busy is passed to Prefetch before Data, and each client gets its own
+// replies regardless of the others in the batch.
 func TestReadBatch(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		clients := h.sameLoop(3 * maxReadBatch)
 		release := clients[0].hold()
 		for i, c := range clients {
-			long := strings.Repeat("e\n", i%3*minReadSpace/2) // some fill the buffer
+			long := strings.Repeat("e\n", i%3*minReadSpace/2) // some inputs fill the read buffer
 			c.send("e%d\nb%d\n%se%d again\n", i, i%5*writeBufferSize/4, long, i)
 		}
 		release()
@@ -69,12 +69,12 @@ func TestReadBatch(t *testing.T) {
 			c.expect(many + fmt.Sprint(i, " again"))
 		}
 		if got := h.maxBatch.Load(); got < 2 || got > maxReadBatch {
-			t.Errorf("%d clients were shown together, want 2 to %d", got, maxReadBatch)
+			t.Errorf("the largest batch had %d clients, want 2 to %d", got, maxReadBatch)
 		}
 	})
 }
 
-// A client that another one pauses, or closes, after its input was read ahead.
+// A session may pause or close another connection whose input has already been read in the same batch.
 func TestReadBatchWithBlockedConn(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(4)
@@ -96,7 +96,7 @@ func TestReadBatchWithBlockedConn(t *testing.T) {
 	})
 }
 
-// The memory of a large reply is not kept.
+// The buffer of a large reply is not retained.
 func TestReadBatchReleasesLargeBuffer(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(2)
@@ -113,7 +113,7 @@ func TestReadBatchReleasesLargeBuffer(t *testing.T) {
 	})
 }
 
-// Polls of one turn may find a connection twice, and more of its input the second time.
+// Two polls in one iteration may report the same connection, with more input the second time.
 func TestReadBatchReadsConnOnce(t *testing.T) {
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -123,9 +123,9 @@ func TestReadBatchReadsConnOnce(t *testing.T) {
 			close(held)
 			<-free
 			again := unix.EpollEvent{Events: unix.EPOLLIN, Fd: e.index, Pad: e.generation}
-			e.batchInput = []byte("ehello\n") // as it is when the first event has been seen to
+			e.batchInput = []byte("ehello\n") // the state after the first event was read
 			if n := e.loop.serveBatch([]unix.EpollEvent{again, again}); n != 0 {
-				t.Errorf("%d events of a connection were seen to whose input waits", n)
+				t.Errorf("handled %d events for a connection that already has batched input", n)
 			}
 			e.handleEvents(again.Events)
 		})

@@ -2,21 +2,21 @@ package eventloop
 
 import "sync/atomic"
 
-// briefRead is how much is read first from a client whose last input went into a ReadTarget. The
-// next input is likely to go into one too, and what was read before has to be copied there.
+// shortReadSize limits the next read from a client whose last input went into a ReadTarget. Its next input will
+// probably go into one too, and anything read before the target is set has to be copied.
 const shortReadSize = 4 << 10
 
-// ReadTarget is memory that input is read into directly, without the loop's read buffer.
+// ReadTarget is a buffer that input is read into directly, bypassing the loop's read buffer.
 type ReadTarget struct {
 	Buf    []byte
-	Filled int // bytes of Room that are filled
-	// Total, if not nil, counts the bytes in all targets that share it. Their owner subtracts
-	// those that it has taken.
+	Filled int // number of bytes of Buf that have been filled
+	// Total, if not nil, counts the bytes received by all targets that share it. A target's owner subtracts its bytes
+	// when it is done with them.
 	Total     *atomic.Int64
-	published *atomic.Int64 // Have, for Conn.Arrived
+	published *atomic.Int64 // mirrors Filled for Conn.TargetFilled
 }
 
-// Put copies input that was read elsewhere into the target, as far as it fits, and returns how much.
+// Put copies as much of b as fits into the target, and returns the number of bytes copied.
 func (t *ReadTarget) Put(b []byte) int {
 	n := copy(t.Buf[t.Filled:], b)
 	t.advance(n)
@@ -33,25 +33,26 @@ func (t *ReadTarget) advance(n int) (full bool) {
 	return t.Filled == len(t.Buf)
 }
 
-// inlet is what a connection has of read targets.
+// connInput holds a connection's ReadTarget state.
 type connInput struct {
 	target       *ReadTarget
-	shortRead    bool // see briefRead
+	shortRead    bool // see shortReadSize
 	targetFilled atomic.Int64
 }
 
-// Arrived returns how many bytes the last read target has got. It may be called from any goroutine.
+// TargetFilled returns the number of bytes that the most recent ReadTarget has received. It may be called from any
+// goroutine.
 func (in *connInput) TargetFilled() int64 { return in.targetFilled.Load() }
 
-// ReadInto makes the connection read its next input into l. Data is called again when l is full,
-// even without other input. The session must have consumed all of its input.
+// ReadInto directs the connection's next input into l. Session.Data is called again when l is full, even if there is no
+// further input. The session must have consumed all of its input.
 func (c *Conn) ReadInto(l *ReadTarget) {
 	c.target, c.shortRead, l.published = l, true, &c.targetFilled
 	c.targetFilled.Store(int64(l.Filled))
 }
 
-// fillTarget copies input into the connection's read target, if there is one, and returns the rest.
-// full tells that there is none any more, so that the session must be called.
+// fillTarget copies fresh into the connection's ReadTarget, if it has one, and returns the remainder. full is true if
+// no target is still waiting for input, in which case the session must be called.
 func (c *Conn) fillTarget(fresh []byte) (rest []byte, full bool) {
 	l := c.target
 	if l == nil {

@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Wire is where any goroutine writes to a connection that a driver reads.
+// SocketWriter lets any goroutine write to a connection that a driver reads from.
 type SocketWriter interface {
-	// Write returns when all is written.
+	// Write blocks until everything has been written.
 	io.Writer
-	// Try writes what the socket takes at once.
+	// TryWrite writes as much of b as the socket accepts without blocking.
 	TryWrite(b []byte) (n int, err error)
-	// HangUp ends the connection, also for who reads it.
+	// Disconnect shuts the connection down, including for the driver that reads from it.
 	Disconnect()
 }
 
-// NewWire returns the wire of a connection that a driver is about to adopt.
+// NewSocketWriter returns a writer for sock. Call it before a driver adopts the connection.
 func NewSocketWriter(sock net.Conn) SocketWriter {
 	if s, ok := sock.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
@@ -33,7 +33,7 @@ func NewSocketWriter(sock net.Conn) SocketWriter {
 	return connWriter{sock}
 }
 
-// beneath returns the connection over which an encrypted one goes, nil if sock is no such one.
+// underlyingConn returns the transport under an encrypted connection, or nil if sock is not encrypted.
 func underlyingConn(sock net.Conn) net.Conn {
 	encrypted, ok := sock.(interface{ NetConn() net.Conn })
 	if !ok {
@@ -45,19 +45,19 @@ func underlyingConn(sock net.Conn) net.Conn {
 	return encrypted.NetConn()
 }
 
-// plain is a connection that is no socket, as an encrypted one.
+// connWriter is the SocketWriter for a connection without a file descriptor, such as a tls.Conn.
 type connWriter struct{ net.Conn }
 
 func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
 func (p connWriter) Disconnect() { p.Close() }
 
-// socket is a descriptor of its own, which the runtime does not poll: else a thread would wake for all that comes, beside
-// the loop that reads it.
+// fdWriter is a SocketWriter that uses a duplicated descriptor. The descriptor is not registered with Go's network
+// poller, which would otherwise wake a thread for all input that the event loop already handles.
 type fdWriter struct {
 	mu         sync.RWMutex
-	fd         int      // 0: closed
-	underlying net.Conn // see beneath
+	fd         int      // 0 once closed
+	underlying net.Conn // see underlyingConn
 }
 
 func (s *fdWriter) TryWrite(b []byte) (n int, err error) {
@@ -80,7 +80,7 @@ func (s *fdWriter) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// await waits until the socket may take more.
+// awaitWritable blocks until the socket may accept more data.
 func (s *fdWriter) awaitWritable() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -97,7 +97,7 @@ func (s *fdWriter) awaitWritable() error {
 func (s *fdWriter) Disconnect() {
 	s.mu.RLock()
 	if s.fd != 0 {
-		_ = unix.Shutdown(s.fd, unix.SHUT_RDWR) // fails if the other side has done it; nobody waits any more
+		_ = unix.Shutdown(s.fd, unix.SHUT_RDWR) // unblocks writers; fails harmlessly if the peer has disconnected
 	}
 	s.mu.RUnlock()
 	s.mu.Lock()

@@ -40,8 +40,8 @@ func TestOneBytePerRead(t *testing.T) {
 	})
 }
 
-// A pipeline whose replies exceed SoftOutput is in the connection's own memory
-// when the session stops; nothing more comes from the socket then.
+// When a pipeline's replies exceed SoftOutputLimit, the rest of it is already buffered and no further socket event
+// arrives. The session must still resume once the output has been sent.
 func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -49,13 +49,12 @@ func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		c.expectEnd(n*size + len("bye\n"))
 		if limit := SoftOutputLimit + 2*size; h.maxOutput() > limit {
-			t.Errorf("%d bytes of output were gathered, more than %d", h.maxOutput(), limit)
+			t.Errorf("buffered %d bytes of output, want at most %d", h.maxOutput(), limit)
 		}
 	})
 }
 
-// A client that sends and never reads is not worked for beyond what its sockets
-// and SoftOutput take.
+// For a client that never reads, commands only run until the socket buffers and SoftOutputLimit are full.
 func TestUnreadRepliesStopTheSession(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -63,20 +62,19 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 		const n, size = 200, 1 << 20
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		e := c.session()
-		h.await("output is stuck", func() bool { return e.c.Unsent() > 0 })
-		time.Sleep(50 * time.Millisecond) // for what must not happen: more makes the test no weaker
+		h.await("output to back up", func() bool { return e.c.Unsent() > 0 })
+		time.Sleep(50 * time.Millisecond) // wait for something that must not happen; a longer wait is only stricter
 		if done := h.doneCount(); done > n/4 {
-			t.Errorf("%d of %d replies were made for a client that does not read", done, n)
+			t.Errorf("%d of %d replies were produced for a client that does not read", done, n)
 		}
 		c.expectEnd(n*size + len("bye\n"))
 		if limit := SoftOutputLimit + size; h.maxOutput() > limit {
-			t.Errorf("%d bytes of output were gathered, more than %d", h.maxOutput(), limit)
+			t.Errorf("buffered %d bytes of output, want at most %d", h.maxOutput(), limit)
 		}
 	})
 }
 
-// Each command of a long pipeline pauses; what is not yet worked on stays in
-// the sockets, but for some reads.
+// When every command of a long pipeline pauses, all but a few reads' worth of input stays in the socket.
 func TestPausingCommandsDoNotReadAhead(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -108,14 +106,14 @@ func TestPausedClientThatHangsUp(t *testing.T) {
 		c := h.dial()
 		c.send("P\n")
 		e := c.session()
-		h.await("the session pauses", func() bool { return h.doneCount() == 1 })
-		c.send("%s", strings.Repeat("emore\n", 1000)) // input that is not read does not hide the end
+		h.await("the session to pause", func() bool { return h.doneCount() == 1 })
+		c.send("%s", strings.Repeat("emore\n", 1000)) // unread input must not hide the hangup
 		c.CloseWrite()
-		h.await("the session is closed", e.ended.Load)
+		h.await("the session to close", e.ended.Load)
 	})
 }
 
-// The end of the stream is there before the command that pauses is read.
+// The hangup arrives before the pausing command is read.
 func TestHangupAlongWithTheCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -124,7 +122,7 @@ func TestHangupAlongWithTheCommand(t *testing.T) {
 		c.send("P\nemore\n")
 		c.Close()
 		release()
-		h.await("the session is closed", e.ended.Load)
+		h.await("the session to close", e.ended.Load)
 	})
 }
 
@@ -133,10 +131,10 @@ func TestPausedClientStaysOpenWithoutCloseOnHangup(t *testing.T) {
 		c := h.dial()
 		c.send("p\nelast\n")
 		e := c.session()
-		h.await("the session pauses", func() bool { return h.doneCount() == 1 })
+		h.await("the session to pause", func() bool { return h.doneCount() == 1 })
 		c.CloseWrite()
 		for range 3 {
-			c.hold()() // turns in which the end could be noticed
+			c.hold()() // run iterations in which the hangup could be noticed
 		}
 		e.c.Post(func() {
 			e.c.W.Raw([]byte("first\n"))
@@ -148,7 +146,7 @@ func TestPausedClientStaysOpenWithoutCloseOnHangup(t *testing.T) {
 }
 
 func TestHalfClose(t *testing.T) {
-	const size = 12 << 20 // more than sockets take
+	const size = 12 << 20 // more than the socket buffers hold
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
@@ -172,14 +170,14 @@ func TestKilledClients(t *testing.T) {
 			c := h.dial()
 			c.send("%s", []string{"e1\n", "b4000000\n", "p\n", "P\n", "s\n", "ehalf"}[i%6])
 			if i%2 == 0 {
-				c.SetLinger(0) // a reset
+				c.SetLinger(0) // close with a reset
 			}
 			if i%3 == 0 {
 				c.session()
 			}
 			c.Close()
 		}
-		h.await("sessions end, but for those that are paused and keep still", func() bool {
+		h.await("all sessions to close, resuming the paused ones", func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for _, e := range h.sessions {
@@ -210,7 +208,7 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 			}
 			all.Wait()
 		}
-		h.await("all sessions are closed", func() bool { return h.closedCount() == rounds*burst })
+		h.await("all sessions to close", func() bool { return h.closedCount() == rounds*burst })
 	})
 }
 
@@ -236,7 +234,7 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 		var all sync.WaitGroup
 		for range posters {
 			all.Go(func() {
-				var next [conns]int // touched by one loop each
+				var next [conns]int // each entry is accessed by only one loop
 				for i := range posts * conns {
 					at := i % conns
 					e := sessions[at]
@@ -252,17 +250,17 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 			})
 		}
 		all.Wait()
-		h.await("all have run", func() bool { return ran.Load() == conns*posters*posts })
+		h.await("all functions to run", func() bool { return ran.Load() == conns*posters*posts })
 	})
 }
 
-// closedSession returns the session of a connection that has ended.
+// closedSession returns the session of a closed connection.
 func closedSession(h *harness) *echoSession {
 	c := h.dial()
 	e := c.session()
 	c.send("k\n")
 	c.expectEnd(0)
-	h.await("the session is closed", e.ended.Load)
+	h.await("the session to close", e.ended.Load)
 	return e
 }
 
@@ -270,13 +268,13 @@ func TestPostToAClosedConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		e := closedSession(h)
 		for range 1000 {
-			e.c.Post(func() { t.Error("ran after the end") })
+			e.c.Post(func() { t.Error("a posted function ran after the connection closed") })
 		}
 		h.dial().hold()()
 	})
 }
 
-// The loop of a connection that has ended still runs what is posted to it, in order: sagas of its client depend on that.
+// Functions posted to the loop of a closed connection still run, in order. The client's sagas depend on that.
 func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		e := closedSession(h)
@@ -289,7 +287,7 @@ func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
 					}
 				})
 			}
-			h.await("all have run", func() bool { return ran.Load() == 10*(round+1) })
+			h.await("all functions to run", func() bool { return ran.Load() == 10*(round+1) })
 		}
 	})
 }
@@ -321,7 +319,7 @@ func TestPostedOutputIsSent(t *testing.T) {
 	})
 }
 
-// What is posted before a client sends goes out before the answer.
+// Output posted before a client sends a command is delivered before that command's reply.
 func TestPostedOutputComesBeforeLaterCommands(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
@@ -343,9 +341,9 @@ func TestUnsentIsReported(t *testing.T) {
 		const size = 30 << 20
 		c.send("b%d\n", size)
 		e := c.session()
-		h.await("much is unsent", func() bool { return e.c.Unsent() > size/2 })
+		h.await("output to back up", func() bool { return e.c.Unsent() > size/2 })
 		io.CopyN(io.Discard, c.in, size)
-		h.await("nothing is unsent", func() bool { return e.c.Unsent() == 0 })
+		h.await("all output to be sent", func() bool { return e.c.Unsent() == 0 })
 	})
 }
 
@@ -368,11 +366,11 @@ func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
 			})
 			all.Go(func() { io.Copy(io.Discard, c) })
 		}
-		h.await("some work is done", func() bool { return h.doneCount() > 200 })
+		h.await("some commands to run", func() bool { return h.doneCount() > 200 })
 		h.driver.Close()
 		all.Wait()
 		if l, err := net.Listen("tcp", h.addr); err != nil {
-			t.Errorf("the port is still taken: %v", err)
+			t.Errorf("the port is still in use: %v", err)
 		} else {
 			l.Close()
 		}
@@ -394,6 +392,6 @@ func TestCloseSendsWhatWasPosted(t *testing.T) {
 		c.expect("last words")
 		c.expectEnd(0)
 		<-closed
-		e.c.Post(func() { t.Error("ran after the end") })
+		e.c.Post(func() { t.Error("a posted function ran after the driver closed") })
 	})
 }

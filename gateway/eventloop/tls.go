@@ -11,44 +11,47 @@ import (
 	"github.com/troupedb/troupe/gateway/connlimit"
 )
 
-// TLS. A handshake is long and crypto/tls cannot suspend one, so it has a goroutine. Then a driver adopts the connection,
-// and an event loop encrypts and decrypts as it writes and reads (tls_linux.go).
+// TLS handshakes are slow and crypto/tls cannot suspend them, so each one runs on its own goroutine. A driver then
+// adopts the connection, and its event loop encrypts and decrypts inline (see tlsState).
 
 const (
-	// handshakeWait is how long a handshake may take.
+	// handshakeTimeout is the time limit for a TLS handshake.
 	handshakeTimeout = 10 * time.Second
-	// MaxHandshakes is how many handshakes may be under way, unless TLSServer.Pending allows fewer.
+	// MaxHandshakes is the maximum number of concurrent handshakes, unless TLSServer.Pending sets a lower limit.
 	MaxHandshakes = 4096
-	// HandshakeGrace is how long a handshake may take before it has to make room for a new connection.
+	// HandshakeGrace is how long a handshake may run before it can be evicted in favor of a new connection.
 	HandshakeGrace = time.Second
 )
 
-// carrier is what a tls.Conn reads and writes. An event loop replaces the connection in it by one that never blocks.
+// swappableConn is the transport under a tls.Conn. It lets an event loop replace the connection with a non-blocking one
+// after the handshake.
 type swappableConn struct{ net.Conn }
 
-// TLSClient is tls.Client for a connection that a driver will adopt after its handshake.
+// TLSClient is like tls.Client, for a connection that a driver will adopt after the handshake.
 func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
 	return tls.Client(&swappableConn{sock}, config)
 }
 
-// TLSAccepted is tls.Server for a connection that a driver will adopt after its handshake.
+// TLSServerConn is like tls.Server, for a connection that a driver will adopt after the handshake.
 func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
 	return tls.Server(&swappableConn{sock}, config)
 }
 
-// TLSServer says how connections with TLS are accepted. Its functions are called on any goroutine.
+// TLSServer accepts TLS connections and hands them to a Driver. Its callbacks may be called from any goroutine.
 type TLSServer struct {
 	// Config returns the configuration for one handshake.
 	Config func() *tls.Config
-	// Open opens connections, and OpenVerified those whose client has shown a valid certificate.
+	// OpenVerified creates the sessions of clients that presented a valid certificate. Open creates all others.
 	Open, OpenVerified Opener
-	// Refused is told of a handshake that has failed.
+	// OnError is called when a handshake fails.
 	OnError func(remote string, err error)
-	// Pending holds connections during their handshakes. Listeners may share it. If it is nil, the listener gets its own.
+	// Pending holds connections during their handshakes. Listeners may share it. If it is nil, the listener gets its
+	// own.
 	Pending *connlimit.Pool
 }
 
-// Serve gives the connections of l to the driver. It returns when l is closed and its handshakes have ended.
+// Serve accepts connections on l and hands them to d after the handshake. It returns once l is closed and all
+// handshakes have finished.
 func (s TLSServer) Serve(d Driver, l net.Listener) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var handshakes sync.WaitGroup
@@ -62,7 +65,7 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 		switch sock, err := l.Accept(); {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // too many files, say: others may close theirs
+		case err != nil: // probably out of file descriptors; wait for some to be closed
 			acceptErrors.Report(err)
 			time.Sleep(acceptBackoff)
 		default:
@@ -83,13 +86,13 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 	c := TLSServerConn(sock, s.Config())
 	if err := c.HandshakeContext(ctx); err != nil {
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
-			_, _ = sock.Write([]byte("-ERR this port speaks TLS only: connect with TLS, such as redis-cli --tls\r\n"))
+			_, _ = sock.Write([]byte("-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\r\n"))
 		}
 		pending.Close()
 		return err
 	}
 	if !pending.Release() {
-		return net.ErrClosed // it was evicted just as its handshake ended
+		return net.ErrClosed // evicted just as the handshake finished
 	}
 	if len(c.ConnectionState().VerifiedChains) > 0 {
 		return adoptRoundRobin(d, c, s.OpenVerified)

@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	// recordBytes is how much output is encrypted at a time: one record of TLS.
+	// recordBytes is how much output is encrypted at a time, which is the size of one TLS record.
 	recordBytes = 16 << 10
-	// maxEncrypted bounds encrypted output that the socket has not taken. Beyond one record that is only answers to a client
-	// who asks for new keys and does not read.
+	// maxEncrypted limits the encrypted output that the socket has not accepted. It only exceeds one record if a client
+	// keeps requesting key updates without reading the responses.
 	maxEncrypted = 4 * recordBytes
 )
 
-// secured is the TLS of a loop's connection. It is also the net.Conn below the tls.Conn, and never blocks.
+// tlsState is the TLS state of an epoll connection. It also acts as the non-blocking net.Conn under the tls.Conn.
 type tlsState struct {
-	net.Conn     // closed; it has the addresses
+	net.Conn     // closed; only used for its addresses
 	tls          *tls.Conn
 	sock         int
-	drained      bool   // the socket has no more input, as far as this read knows
-	unsent       []byte // encrypted output that the socket has not taken
-	plaintextLen int    // bytes of output that unsent stands for
+	drained      bool   // the current read has found the socket empty
+	unsent       []byte // encrypted output that the socket has not accepted
+	plaintextLen int    // plaintext length of the record being sent
 }
 
-// bare returns the socket of a connection, and its TLS if it has that.
+// unwrapTLS returns the socket under a connection, and its TLS state, which is nil for a plaintext connection.
 func unwrapTLS(sock net.Conn) (net.Conn, *tlsState) {
 	if t, ok := sock.(*tls.Conn); ok {
 		if c, ok := t.NetConn().(*swappableConn); ok {
@@ -40,17 +40,17 @@ func unwrapTLS(sock net.Conn) (net.Conn, *tlsState) {
 	return sock, nil
 }
 
-// over makes the TLS go on over a connection that blocks.
+// rebind moves the TLS session onto a blocking connection and returns the tls.Conn.
 func (s *tlsState) rebind(sock net.Conn) (net.Conn, error) {
 	if len(s.unsent) > 0 {
 		sock.Close()
-		return nil, errors.New("detach connection: a part of a TLS record is not sent")
+		return nil, errors.New("detach connection: a TLS record is only partially sent")
 	}
 	s.tls.NetConn().(*swappableConn).Conn = sock
 	return s.tls, nil
 }
 
-// Read implements net.Conn. crypto/tls keeps what it has of a record when it gets a temporary error, as EAGAIN is.
+// Read implements net.Conn. It can return EAGAIN, because crypto/tls keeps a partial record across temporary errors.
 func (s *tlsState) Read(b []byte) (int, error) {
 	if s.drained {
 		return 0, unix.EAGAIN
@@ -68,7 +68,8 @@ func (s *tlsState) Read(b []byte) (int, error) {
 	}
 }
 
-// Write implements net.Conn. crypto/tls cannot go on after a short write, so it keeps what the socket does not take.
+// Write implements net.Conn. It buffers whatever the socket does not accept, because crypto/tls cannot recover from a
+// short write.
 func (s *tlsState) Write(b []byte) (n int, err error) {
 	if len(s.unsent) == 0 {
 		n, err = tryWrite(s.sock, b)
@@ -82,7 +83,8 @@ func (s *tlsState) Write(b []byte) (n int, err error) {
 // SetWriteDeadline implements net.Conn.
 func (*tlsState) SetWriteDeadline(time.Time) error { return nil }
 
-// read is the system call, through the connection's TLS if it has that. A short read has taken all that there is.
+// read reads from the socket without blocking, and decrypts the data if the connection uses TLS. A short read means
+// that no more input is available.
 func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
 	if c.tls == nil {
 		return rawRead(c.sock, b)
@@ -95,9 +97,9 @@ func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
 	}
 	switch {
 	case err == nil:
-	case err != unix.EAGAIN: // the input ends here, and the next read says so again
+	case err != unix.EAGAIN: // the input has ended, and the next read will report that again
 		c.hangup = true
-	case n == 0 && c.hangup && c.tls.drained: // no further event would tell of the end
+	case n == 0 && c.hangup && c.tls.drained: // no further event would signal EOF, so force a retry
 		return 0, unix.EINTR
 	case n == 0:
 		return 0, unix.EAGAIN
@@ -105,8 +107,9 @@ func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
 	return n, 0
 }
 
-// write is the system call, through the connection's TLS if it has that. Output counts as written once the socket has its
-// whole record, so after EAGAIN the next b must begin with the same bytes.
+// write writes to the socket without blocking, and encrypts the data if the connection uses TLS. With TLS, bytes only
+// count as written once the socket has accepted their whole record, so after EAGAIN the next call must start with the
+// same bytes.
 func (c *epollConn) write(b []byte) (n int, errno unix.Errno) {
 	s := c.tls
 	if s == nil {

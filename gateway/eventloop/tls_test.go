@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 )
 
-// withTLS is the name of the driver whose clients speak TLS.
+// withTLS is the name of the driver configuration whose clients use TLS.
 const withTLS = "epoll with TLS"
 
-// withListener is a driver that closes a listener with itself.
+// withListener is a Driver that also closes a listener when it is closed.
 type withListener struct {
 	Driver
 	l net.Listener
@@ -41,7 +41,7 @@ func clientHandshake(t *testing.T, sock net.Conn) net.Conn {
 	return c
 }
 
-// dribble writes a byte at a time, and calls between after each.
+// byteWriter writes one byte at a time, and calls between after each.
 type byteWriter struct {
 	net.Conn
 	between func()
@@ -57,7 +57,7 @@ func (d *byteWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A record may arrive in any pieces. One that is cut off, or forged, ends the connection.
+// A TLS record may arrive in arbitrary fragments. A truncated or forged record closes the connection.
 func TestTLSRecordsInPieces(t *testing.T) {
 	eachDriver(t, func(t *testing.T, h *harness) {
 		if h.tlsAddr == "" {
@@ -75,7 +75,7 @@ func TestTLSRecordsInPieces(t *testing.T) {
 			c.TCPConn.Write([]byte(last))
 			c.CloseWrite()
 			release()
-			h.await("the session is closed", func() bool { return h.closedCount() > before })
+			h.await("the session to close", func() bool { return h.closedCount() > before })
 		}
 	})
 }

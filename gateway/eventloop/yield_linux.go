@@ -3,25 +3,26 @@ package eventloop
 import "golang.org/x/sys/unix"
 
 const (
-	// few is how many ready sockets make it worth waiting for more.
+	// yieldThreshold is the number of ready sockets below which it is worth yielding to wait for more.
 	yieldThreshold = 6
-	// maxRest is the most waits between two yields if yielding finds no more clients.
+	// maxYieldBackoff is the maximum number of wakeups between two yields while yielding finds no more clients.
 	maxYieldBackoff = 64
 )
 
-// yielder makes a loop that has woken for a few clients yield its processor once before it
-// serves them. On a busy machine other clients get to run and send their commands, which the
-// loop then serves in the same turn, instead of sleeping and waking for each of them. (Three
-// nodes, 50 slot-aware clients, pipeline 1, two processors, alternating runs with and without:
-// 15 % less CPU a command, 23 % more commands.) If a yield finds no more clients, as on an idle
-// machine, the loop yields ever more seldom.
+// yielder makes a loop that has woken for only a few clients yield its CPU once before it serves them. On a busy
+// machine this lets other clients run and send their commands, which the loop then serves in the same iteration instead
+// of sleeping and waking for each one. If a yield finds no more clients, as on an idle machine, the yielder backs off
+// exponentially.
+//
+// In an A/B test (three nodes on two CPUs, 50 slot-aware clients, no pipelining), yielding cut CPU time per command by
+// 15% and raised throughput by 23%.
 type yielder struct {
-	mayYield bool // see Handler.Turn
-	skip     int  // waits until the next yield
-	backoff  int  // rest after a yield that finds nobody
+	mayYield bool // see Handler.EndIteration
+	skip     int  // wakeups left until the next yield
+	backoff  int  // the value of skip after the next unproductive yield
 }
 
-// wanted tells whether to yield after a wait that has found n sockets ready.
+// shouldYield reports whether to yield after a wait that found n ready sockets.
 func (y *yielder) shouldYield(n int) bool {
 	if n >= yieldThreshold || !y.mayYield {
 		return false
@@ -33,7 +34,7 @@ func (y *yielder) shouldYield(n int) bool {
 	return true
 }
 
-// found notes how many more sockets a yield has found ready.
+// recordResult adjusts the backoff after a yield that found n more ready sockets.
 func (y *yielder) recordResult(n int) {
 	if n > 0 {
 		y.backoff = 1
@@ -42,8 +43,8 @@ func (y *yielder) recordResult(n int) {
 	y.skip, y.backoff = y.backoff, min(2*y.backoff, maxYieldBackoff)
 }
 
-// yield yields the processor, if that is worth it, and returns how many more sockets are ready
-// then. Their events stand behind the first n.
+// yield yields the CPU if that is worthwhile, and returns the number of additional sockets that are ready afterwards.
+// Their events are stored after the first n.
 func (y *yielder) yield(l *loop, n int) int {
 	if !y.shouldYield(n) {
 		return 0

@@ -1,20 +1,16 @@
-// Package collector sets how hard Go's garbage collector works for a node.
+// Package gcpolicy tunes Go's garbage collector for a node.
 //
-// Strings, small collections and the tables of large ones live in the shards' arenas,
-// which the collector does not see; long lists and large strings are on Go's heap. So
-// the heap may be a few megabytes or most of what the process has.
-// Go lets garbage grow as large as the live heap, whatever its size; here it may
-// be a fixed part, which makes collections rare while the heap is small, and a
-// quarter of the live heap, which bounds the memory wasted when it is large.
+// Strings, small collections and the tables of large collections live in the shards' arenas, which the collector does
+// not see. Long lists and large strings are on the Go heap. The heap may therefore be a few megabytes or most of the
+// process. By default, Go allows as much garbage as there is live data. This package instead allows a fixed amount,
+// which makes collections rare on a small heap, plus a quarter of the live heap, which bounds the waste on a large one.
 //
-// Garbage that nothing is allocated after, such as a flushed database, would
-// stay until the next collection, which never comes on a quiet node. So one is
-// started when commands were served since the last and that is long enough ago
-// for its price and for what the last such one gained.
+// Garbage that is not followed by allocations, such as a flushed database, would never be collected on a quiet node.
+// The Tuner therefore forces a collection if commands have been served since the last one. The interval depends on how
+// long the last forced collection took and how much it freed.
 //
-// When clients fall silent after they were busy, what the heap holds beyond its needs
-// goes back to the operating system, and so do the pages of the program that only the
-// start or the burst has read: see program.
+// When a node becomes idle after a burst, its spare heap memory is returned to the operating system, along with the
+// pages of the executable that only startup or the burst touched. See executablePages.
 //
-// Where the environment sets GOGC, all of this is left to it.
+// Setting GOGC in the environment disables all of this.
 package gcpolicy

@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// program is the parts of memory that show the program's own file. The start reads most
-// of it once, and pages that were read count as the process's for ever, unless they are
-// released: what is used again comes back from the system's cache in microseconds.
+// executablePages tracks the memory mappings of the executable. Startup reads most of them once, and those pages stay
+// in the process's RSS until they are released. A released page that is needed again comes back from the page cache in
+// microseconds.
 type executablePages struct {
 	loaded   bool
 	mappings []addressRange
@@ -25,13 +25,13 @@ func (p *executablePages) release() {
 		p.mappings = findExecutableMappings()
 	}
 	for _, part := range p.mappings {
-		// Nothing depends on whether it succeeds.
+		// A failure is harmless.
 		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, part.start, part.end-part.start, syscall.MADV_DONTNEED)
 	}
 }
 
-// findProgram returns the parts that nobody can write to, and that nobody has written to
-// (a dynamic linker may have). It finds none where the system does not tell.
+// findExecutableMappings returns the executable's read-only mappings that were never modified, for example by a dynamic
+// linker. It returns nil if /proc is unavailable.
 func findExecutableMappings() (parts []addressRange) {
 	exe, err := os.Executable()
 	if err != nil {
@@ -41,7 +41,7 @@ func findExecutableMappings() (parts []addressRange) {
 	if err != nil {
 		return nil
 	}
-	var at addressRange // end is 0 if it is another file's, or may be written to
+	var at addressRange // end is 0 if the mapping is writable or belongs to another file
 	lines := bufio.NewScanner(bytes.NewReader(maps))
 	for lines.Scan() {
 		line := lines.Text()

@@ -2,7 +2,7 @@
 
 package gcpolicy
 
-// program is the parts of memory that show the program's own file, see the Linux version.
+// executablePages does nothing on this platform. See the Linux version.
 type executablePages struct{}
 
 func (*executablePages) release() {}

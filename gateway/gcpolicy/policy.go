@@ -3,80 +3,79 @@ package gcpolicy
 import "time"
 
 const (
-	// spareBytes is how much garbage may lie on the heap however small it is.
+	// garbageBytes is the amount of garbage that is allowed regardless of heap size.
 	garbageBytes = 8 << 20
-	// sparePercent is how much more there may be, in percent of what lives. Less
-	// saves little memory and costs processor time in proportion to 1/sparePercent.
+	// garbagePercent is the additional garbage allowed, as a percentage of the live heap. A lower value saves little
+	// memory, and the CPU cost is proportional to 1/garbagePercent.
 	garbagePercent = 25
-	// mostPercent bounds what spareBytes allow: Go's own default.
+	// maxPercent caps the percentage that garbageBytes can lead to. It is Go's default.
 	maxPercent = 100
-	// smallHeap is what the heap may grow to before it is collected at all, up to
-	// smallPercent: scripts make garbage fast, and collecting a heap of a few
-	// megabytes for every few megabytes of it costs a tenth of their time.
+	// smallHeap is the size that a small heap may reach before it is collected, within the limit of
+	// maxSmallHeapPercent. Scripts produce garbage quickly, and collecting every few megabytes would cost a tenth of
+	// their run time.
 	smallHeap           = 24 << 20
 	maxSmallHeapPercent = 400
-	// percentStep: smaller changes are not worth stopping the world for.
+	// percentStep is the smallest change of the GC percentage that is worth stopping the world for.
 	percentStep = 5
-	// quietFor is the least time from one collection to one that is started only
-	// because no other came. It is doubled, up to quietMost, each time that such a
-	// collection finds less than one part in worthPart of the heap to be garbage.
+	// minForcedInterval is the minimum time between the last collection and a forced one. The interval doubles, up to
+	// maxForcedInterval, whenever a forced collection frees less than 1/minYieldDivisor of the heap.
 	minForcedInterval = 10 * time.Second
 	maxForcedInterval = 30 * time.Second
 	minYieldDivisor   = 16
-	// quietAfterJump stands for quietFor once what lives has doubled, for the next afterJump collections: that may have been
-	// of one large command, whose memory should be returned soon.
+	// intervalAfterSpike replaces minForcedInterval for the next collectionsAfterSpike collections after the live heap
+	// has doubled. The spike may come from one large command, whose memory should be returned soon.
 	intervalAfterSpike    = time.Second
 	collectionsAfterSpike = 2
-	// priceFactor: such a collection comes no sooner than this many times as long
-	// after the last one as it took, so it uses at most a twentieth of the time.
+	// costFactor is the minimum interval before a forced collection, as a multiple of the duration of the last one. It
+	// limits forced collections to 5% of the time.
 	costFactor = 20
-	// quietLeast: a heap of fewer bytes holds too little garbage to look for.
+	// minForcedHeap is the heap size below which forcing a collection is not worthwhile.
 	minForcedHeap = 16 << 20
-	// restAfter is how long clients must be silent for the node to be at rest, and
-	// restLeast how many bytes it must hold more than it needs to give them back then.
+	// idleAfter is how long a node must serve no commands to count as idle. An idle node returns memory to the
+	// operating system if it holds at least minReleaseBytes more than it needs.
 	idleAfter       = time.Second
 	minReleaseBytes = 4 << 20
-	// smallest is the percentage of a process whose heap is to be small.
+	// minimalPercent is the GC percentage of a process that minimizes its heap.
 	minimalPercent = 50
 )
 
-// sample is what a decision is made from.
+// sample is a reading of the heap, and the input to policy.
 type sample struct {
 	now      time.Time
 	cycles   uint64 // collections so far
-	live     uint64 // bytes that the last of them left
-	heap     uint64 // bytes on the heap now, garbage included
-	retained uint64 // bytes that the heap has from the operating system
-	activity uint64 // commands so far
+	live     uint64 // live bytes after the last collection
+	heap     uint64 // current heap bytes, including garbage
+	retained uint64 // heap bytes obtained from the operating system and not released
+	activity uint64 // commands served so far
 }
 
-// policy decides. Its zero value has Go's default percentage.
+// policy decides the GC percentage and when to force a collection. The zero value is ready to use.
 type policy struct {
-	percent          int // 0: not set yet
+	percent          int // 0 until first set
 	cycles           uint64
-	lastGC           time.Time // of the last collection, as far as seen
-	activity         uint64    // at that time
+	lastGC           time.Time // when the last collection was observed
+	activity         uint64    // commands served as of lastGC
 	cost             time.Duration
-	interval         time.Duration // how long to wait
-	spikeCollections int           // for how many more collections that stays as short
-	live             uint64        // what the last collection left
-	heapAtForcedGC   uint64        // bytes on the heap when a collection was started, 0: none is being judged
+	interval         time.Duration // current wait before a forced collection
+	spikeCollections int           // remaining collections that use intervalAfterSpike
+	live             uint64        // live bytes after the last collection
+	heapAtForcedGC   uint64        // heap size before the forced collection being evaluated; 0 if none
 	idle             idleDetector
-	small            bool // the percentage stays at smallest
+	small            bool // always use minimalPercent
 }
 
-// rests tells that the node has just come to rest and holds more than it needs.
+// shouldRelease reports whether the node has just become idle and holds more memory than it needs.
 func (p *policy) shouldRelease(s *sample) bool {
 	return p.idle.observe(s, s.now.Sub(p.lastGC) >= costFactor*p.cost)
 }
 
-// rest tells when a node comes to rest after it was busy.
+// idleDetector detects when a node becomes idle after activity.
 type idleDetector struct {
-	activity uint64    // as last seen
-	since    time.Time // when it was first seen like that
+	activity uint64    // the last observed command count
+	since    time.Time // when that count was first observed
 	released bool
-	// floor is the bytes held after the last rest began: what is in use, and fragments.
-	// The first rest, after the start, always begins.
+	// floor is the memory retained after the last release, which is live data plus fragmentation. It is 0 at first, so
+	// the first idle period after startup always releases memory.
 	floor uint64
 }
 
@@ -93,7 +92,7 @@ func (r *idleDetector) observe(s *sample, due bool) bool {
 	return false
 }
 
-// percentFor returns the percentage of a live heap that may be garbage.
+// percentFor returns the GC percentage for a live heap of the given size.
 func percentFor(live uint64) int {
 	percent := min(garbagePercent+100*garbageBytes/max(live, 1), maxPercent)
 	if live < smallHeap {
@@ -102,8 +101,8 @@ func percentFor(live uint64) int {
 	return int(percent)
 }
 
-// step takes a sample; percent is what to set, 0 for no change, and collect
-// tells to collect now.
+// step processes a sample. It returns the GC percentage to set, or 0 for no change, and whether to force a collection
+// now.
 func (p *policy) step(s *sample) (percent int, collect bool) {
 	if s.cycles != p.cycles || p.lastGC.IsZero() {
 		p.cycles, p.lastGC, p.activity = s.cycles, s.now, s.activity
@@ -124,7 +123,7 @@ func (p *policy) step(s *sample) (percent int, collect bool) {
 	return percent, collect
 }
 
-// judge decides how long to wait next, by what the last collection left.
+// adjustInterval sets the wait before the next forced collection from the result of the last collection.
 func (p *policy) adjustInterval(live uint64) {
 	switch {
 	case p.live > 0 && live >= 2*p.live+minReleaseBytes:

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// lookEvery is how often the heap is looked at: a heap that grows by a gigabyte a
-// second is collected at a percentage which is at most this old.
+// sampleInterval is how often the heap is sampled. It bounds how stale the GC percentage can be while the heap grows
+// quickly.
 const sampleInterval = 100 * time.Millisecond
 
-// Collector watches the heap of this process until it is stopped.
+// Tuner adjusts the garbage collector of this process until it is stopped.
 type Tuner struct {
 	policy     policy
 	executable executablePages
@@ -22,10 +22,9 @@ type Tuner struct {
 	done       chan struct{}
 }
 
-// Start starts watching. activity returns the number of commands served so far;
-// while it stands still no collection is started. small keeps the heap as small as
-// can be, for a process that has little to do. It returns a Collector that
-// does nothing where the environment sets GOGC.
+// Start starts a Tuner. activity returns the number of commands served so far; periodic collections are forced only if
+// it has changed. small minimizes the heap, for a mostly idle process. If GOGC is set in the environment, the Tuner
+// does nothing.
 func Start(activity func() uint64, small bool) *Tuner {
 	c := &Tuner{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
@@ -36,7 +35,7 @@ func Start(activity func() uint64, small bool) *Tuner {
 	return c
 }
 
-// Stop ends the watching; the percentage stays as it is.
+// Stop stops the Tuner and leaves the GC percentage at its current value.
 func (c *Tuner) Stop() {
 	close(c.stop)
 	<-c.done
@@ -73,7 +72,7 @@ func (c *Tuner) apply(s *sample) {
 	}
 	switch {
 	case c.policy.shouldRelease(s):
-		debug.FreeOSMemory() // which collects
+		debug.FreeOSMemory() // this also runs a collection
 		c.executable.release()
 	case collect:
 		runtime.GC()
@@ -83,8 +82,8 @@ func (c *Tuner) apply(s *sample) {
 	c.policy.cost = time.Since(s.now)
 }
 
-// LongestPause returns the longest time for which a collection has stopped all
-// of the process, rounded up to the grain of Go's histogram.
+// LongestPause returns the longest stop-the-world GC pause so far, rounded up to the resolution of the runtime's
+// histogram.
 func LongestPause() time.Duration {
 	read := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
 	metrics.Read(read)

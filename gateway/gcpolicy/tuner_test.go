@@ -39,13 +39,13 @@ func TestForcesCollectionWhenDue(t *testing.T) {
 		{"too early", 0, sample{now: start.Add(minForcedInterval - 1), cycles: 3, heap: 100 * mb, activity: 8}, false},
 		{"idle", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 7}, false},
 		{"small", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: minForcedHeap - 1, activity: 8}, false},
-		{"collected meanwhile", 0, sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
+		{"collected in the meantime", 0, sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
 		{"dear", time.Second, sample{now: start.Add(19 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, false},
-		{"dear but due", time.Second, sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
+		{"expensive but due", time.Second, sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
 	} {
 		p := policy{cost: c.price}
 		if _, collect := p.step(&first); collect {
-			t.Fatalf("%s: collects at once", c.name)
+			t.Fatalf("%s: collected immediately", c.name)
 		}
 		if _, collect := p.step(&c.then); collect != c.want {
 			t.Errorf("%s: collect %v, want %v", c.name, collect, c.want)
@@ -53,7 +53,7 @@ func TestForcesCollectionWhenDue(t *testing.T) {
 	}
 }
 
-// A node that is only read from must not be collected again and again.
+// A node that only serves reads must not be collected over and over.
 func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 	p := policy{}
 	s := sample{now: time.Unix(1000, 0), heap: 100 * mb, live: 100 * mb}
@@ -63,11 +63,11 @@ func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 		s.activity++
 		s.now = s.now.Add(want - 1)
 		if _, collect := p.step(&s); collect {
-			t.Fatalf("%d: collects before %v", i, want)
+			t.Fatalf("%d: collected before %v", i, want)
 		}
 		s.now = s.now.Add(1)
 		if _, collect := p.step(&s); !collect {
-			t.Fatalf("%d: does not collect after %v", i, want)
+			t.Fatalf("%d: did not collect after %v", i, want)
 		}
 		s.cycles++
 		s.live = s.heap - gain*mb
@@ -83,7 +83,7 @@ func TestCollectsSoonAfterSpike(t *testing.T) {
 	p.step(&s)
 	s.activity, s.now = 1, s.now.Add(intervalAfterSpike)
 	if _, collect := p.step(&s); !collect {
-		t.Error("what one command has left counts for long")
+		t.Error("no prompt collection after a spike in the live heap")
 	}
 }
 
@@ -100,8 +100,8 @@ func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
 	}
 }
 
-// What a burst has left is given back once, a second after it, and not again for what
-// cannot be given back.
+// Memory left by a burst is released once, a second after the burst. Memory that could not be released does not trigger
+// another attempt.
 func TestReleasesMemoryAfterBurst(t *testing.T) {
 	start := time.Unix(1000, 0)
 	var p policy
@@ -111,7 +111,8 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 		held     uint64
 		want     bool
 	}{
-		{0, 0, 9 * mb, false}, {idleAfter, 0, 9 * mb, true}, {2 * idleAfter, 0, 7 * mb, false}, // its start is a burst
+		// Startup counts as a burst.
+		{0, 0, 9 * mb, false}, {idleAfter, 0, 9 * mb, true}, {2 * idleAfter, 0, 7 * mb, false},
 		{10 * idleAfter, 5, 30 * mb, false}, {11*idleAfter - 1, 5, 30 * mb, false}, {11 * idleAfter, 5, 30 * mb, true},
 		{12 * idleAfter, 5, 20 * mb, false}, {20 * idleAfter, 5, 20 * mb, false},
 		{30 * idleAfter, 6, 23 * mb, false}, {31 * idleAfter, 6, 23 * mb, false}, // 20 MB are in use
@@ -119,7 +120,7 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 	} {
 		s := sample{now: start.Add(c.after), activity: c.activity, live: 5 * mb, retained: c.held}
 		if got := p.shouldRelease(&s); got != c.want {
-			t.Errorf("%d: rests %v, want %v", i, got, c.want)
+			t.Errorf("%d: shouldRelease = %v, want %v", i, got, c.want)
 		}
 	}
 }
@@ -131,6 +132,6 @@ func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	c.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, activity: 1})
 	c.Stop()
 	if c.policy.cost == 0 || LongestPause() == 0 {
-		t.Errorf("price %v, longest pause %v", c.policy.cost, LongestPause())
+		t.Errorf("cost %v, longest pause %v", c.policy.cost, LongestPause())
 	}
 }

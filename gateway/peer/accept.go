@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// recipientName names the process of a member in the authentication handshake.
+// recipientName identifies a member's incarnation in the authentication handshake.
 func recipientName(m *topology.Member) string { return fmt.Sprintf("%s/%d", m.ID, m.Incarnation) }
 
-// isRecipient reports whether a peer has meant this process. A node that is not a member yet cannot tell, and says no.
+// isRecipient reports whether name identifies this incarnation. It returns false on a node that is not a member yet.
 func (n *Network) isRecipient(name string) bool {
 	me := n.env.Topology.Load().LocalMember()
 	return me != nil && name == recipientName(me)
@@ -27,8 +27,8 @@ func (n *Network) inCluster() bool {
 	return d.ClusterID != "" && d.LocalMember() != nil
 }
 
-// Serve accepts peer connections and replication links on l until Stop, which closes l. An event loop gets a
-// connection only after it has authenticated, so authentication costs nothing per request.
+// Serve accepts peer connections and replication links on l until Stop, which closes l. A connection is only handed to
+// an event loop after it has authenticated, so authentication costs nothing per request.
 func (n *Network) Serve(l net.Listener) {
 	n.wg.Go(func() {
 		<-n.ctx.Done()
@@ -51,10 +51,10 @@ func (n *Network) Serve(l net.Listener) {
 	})
 }
 
-// acceptRetry is the delay after Accept has failed.
+// acceptBackoff is the delay after Accept has failed.
 const acceptBackoff = 100 * time.Millisecond
 
-// accept authenticates a connection, and gives it to the event loop whose turn it is.
+// accept authenticates a connection and hands it to an event loop, which is chosen round-robin by seq.
 func (n *Network) accept(server *auth.Server, c net.Conn, seq int) {
 	remote, early := c.RemoteAddr().String(), !n.inCluster()
 	if n.ServerTLS != nil {
@@ -71,7 +71,7 @@ func (n *Network) accept(server *auth.Server, c net.Conn, seq int) {
 	if early && errors.Is(err, auth.ErrWrongRecipient) {
 		err = errNotMember
 	}
-	if err != nil && !errors.Is(err, io.EOF) && n.ctx.Err() == nil { // EOF is a check whether the port is open.
+	if err != nil && !errors.Is(err, io.EOF) && n.ctx.Err() == nil { // EOF usually comes from a port probe.
 		n.refuse(remote, err)
 	}
 }

@@ -2,19 +2,20 @@ package peer
 
 import "sync/atomic"
 
-// barrier keeps a client's commands in order while a shard moves: if its node refuses one command, as the
-// shard is not there yet, it must also refuse the later ones that are in flight, even if the shard has
-// arrived meanwhile. So the requests of a stream carry a generation, which the sender increments after a
-// refusal, and a shard that has refused a request refuses all of that generation and older ones. The
-// barrier has the first generation that may pass for each shard.
+// barrier keeps a client's commands in order while a shard moves. If a node refuses a command because the shard has not
+// arrived yet, it must also refuse the later commands that are in flight, even if the shard arrives in the meantime.
+//
+// Each request therefore carries a generation, which the sender increments after a refusal. Once a shard has refused a
+// request, it refuses all requests of that generation or older. For each shard, the barrier stores the lowest
+// generation that may pass.
 type barrier []atomic.Uint64
 
 func newBarrier(shards int) barrier { return make(barrier, shards) }
 
-// holds tells whether requests of this generation are refused.
+// blocks reports whether requests of the given generation must be refused for the shard.
 func (b barrier) blocks(shard int, generation uint64) bool { return generation < b[shard].Load() }
 
-// raise notes that a request of this generation was refused.
+// raise records that a request of the given generation was refused for the shard.
 func (b barrier) raise(shard int, generation uint64) {
 	for {
 		prev := b[shard].Load()

@@ -16,13 +16,14 @@ import (
 // client's commands in order.
 
 const (
-	// burstWindow is how many bytes of replies one burst gets from one node, apart from the reply that crosses it.
+	// burstWindow is how many bytes of replies one node sends for one burst, not counting the reply that crosses the
+	// limit.
 	burstWindow = 8 << 20
 	// minCountedReply is the size below which replies are not counted, which keeps the usual request free of any
 	// bookkeeping. The gateway's limit on requests in flight bounds the sum of such replies.
 	minCountedReply = 8 << 10
-	// An idle burst is forgotten after forgetBurst. One that has deferred requests is kept for forgetDeferredBurst,
-	// which is far longer than its other requests can be in transit on a live connection.
+	// An idle burst is forgotten after burstIdleTimeout. A burst with deferred requests is kept for
+	// deferredBurstTimeout, which is far longer than its other requests can be in transit on a live connection.
 	burstIdleTimeout     = 10 * time.Second
 	deferredBurstTimeout = 10 * time.Minute
 )
@@ -33,10 +34,10 @@ type burst struct {
 	number  uint64
 	touched int64        // Unix milliseconds
 	posted  int          // requests that are waiting at their shards
-	replied atomic.Int64 // bytes; shards add to it as well as the event loop
+	replied atomic.Int64 // in bytes; updated by shards as well as by the event loop
 }
 
-// open reports whether the burst's requests may still be executed. Any goroutine may call it.
+// withinWindow reports whether the burst's requests may still be executed. Any goroutine may call it.
 func (b *burst) withinWindow() bool { return b == nil || b.replied.Load() < burstWindow }
 
 // count adds a reply of n bytes. Any goroutine may call it.
@@ -73,7 +74,7 @@ func (t *bursts) track(id wire.Burst, now int64) *burst {
 		if t.byClient == nil {
 			t.byClient = map[uint64]*burst{}
 		}
-		b = &burst{number: id.Number} // a client starts a burst only when all requests of its last one are answered
+		b = &burst{number: id.Number} // a client only starts a burst when its previous one has been fully answered
 		t.byClient[id.Client] = b
 	}
 	b.touched = now

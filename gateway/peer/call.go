@@ -6,19 +6,19 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// A command on several keys that are all on one other node is sent there whole, such as a script on one
-// key, or a command on keys with one hash tag. That node runs it as it would for a client of its own, with
-// the ownership of all its shards, if it can do so without waiting. Otherwise it refuses, and the client's
-// node coordinates a saga.
+// A multi-key command or script whose keys are all on one other node, for example because they share a hash tag, is
+// sent to that node as a single call. The node runs it inline, as it would for a local client, provided that it can
+// lock the mailboxes of all the shards without waiting. Otherwise it refuses the call, and the client's node
+// coordinates a saga.
 
-// called is the rider with the calls of the script that has just run.
+// scriptCalls is the piggybacked message that reports which commands a script called.
 type scriptCalls struct {
-	record func([]saga.ScriptCall) // nil: they are counted here
+	record func([]saga.ScriptCall) // nil if the calls are counted on this node
 	topic  Topic
 	list   []byte
 }
 
-// keptCalled is the largest list whose memory is kept.
+// maxRetainedScriptCalls is the largest scriptCalls buffer, in bytes, that is kept for reuse.
 const maxRetainedScriptCalls = 4 << 10
 
 func (c *scriptCalls) clear() {
@@ -27,7 +27,7 @@ func (c *scriptCalls) clear() {
 	}
 }
 
-// call runs a command on several keys.
+// handleCall runs a multi-key command or script, or refuses it if it cannot run immediately.
 func (c *inboundConn) handleCall(f *frame) error {
 	_, content, ok := readUvarint(f.content, true)
 	if !ok {
@@ -58,8 +58,8 @@ func (c *inboundConn) handleCall(f *frame) error {
 	return nil
 }
 
-// inline runs a call at once, and is false if it could not. The reply to a call that panics says whether it
-// was undone.
+// runInline runs a call on the event loop, and returns false if that is not possible. If the call panics, the error
+// reply says whether its changes were rolled back.
 func (s *inboundConn) runInline(r *wire.Request, body int) (done bool) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -1,13 +1,13 @@
-// Package peer is a node's streams to the other nodes of its cluster. They carry the whole data path:
-// commands on one key and their replies, orders and answers of sagas, parts of shards that move,
-// messages of publish/subscribe.
+// Package peer manages a node's connections to the other nodes of its cluster. They carry the entire data path:
+// forwarded commands and their replies, saga requests and responses, shard move data, and pub/sub messages.
 //
-// Each event loop has a connection of its own to each peer. It sends all that its sessions forward in
-// one turn by one write, and gets the replies, so a forwarded command never changes its goroutine on
-// either side. Other goroutines post frames to the stream's loop.
+// Network holds the node-wide state, and each event loop has a Loop with its own connection to every peer. A loop sends
+// everything that its sessions forward in one iteration with a single write, and reads the replies itself, so a
+// forwarded command never switches goroutines on either side. Other goroutines post frames to the connection's loop.
+// The dialing side of a connection is an outboundConn, and the accepting side is an inboundConn.
 //
-// A stream begins with a hello that names the cluster, the node, its process and the command table. A
-// connection from elsewhere is refused, counted, and logged at most once a second. When a stream
-// breaks, the outcome of its open requests is unknown, and reported as unknown. A request is returned to
-// its sender, to be sent again, only if its command cannot write (command.Row.CannotWrite).
+// After authentication, a connection starts with a hello that identifies the cluster, the two nodes and their
+// incarnations. Connections from anywhere else are refused, counted, and logged at most once a second. When a
+// connection breaks, the outcome of its in-flight requests is reported as unknown. A request is returned to its sender
+// for a retry only if its command cannot write (see command.Spec.CannotWrite).
 package peer

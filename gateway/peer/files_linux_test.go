@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// openFiles returns how many descriptors the process has.
+// openFiles returns the number of open file descriptors.
 func openFiles(t testing.TB) int {
 	list, err := os.ReadDir("/proc/self/fd")
 	if err != nil {

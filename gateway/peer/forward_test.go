@@ -55,12 +55,12 @@ func TestForward(t *testing.T) {
 			t.Errorf("in RESP3: %v", o)
 		}
 		if o := n.do(4, "GET", key(1, 1)); o.what != "not sent" {
-			t.Errorf("to nobody: %v", o)
+			t.Errorf("request to an unknown node: %v", o)
 		}
 	})
 }
 
-// A request under an old epoch comes back as it was, and nothing was done.
+// A request with the wrong epoch is returned unchanged and is not executed.
 func TestOldEpochIsRefused(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
@@ -73,7 +73,7 @@ func TestOldEpochIsRefused(t *testing.T) {
 				t.Errorf("epoch %d: %v", epoch, o)
 			}
 		}
-		n.forward(2, a, 0, n.request(5, "SET", key(0, 1), "x")) // a shard that is here
+		n.forward(2, a, 0, n.request(5, "SET", key(0, 1), "x")) // a shard of the sending node
 		if o := a.next(); o.what != "refused" {
 			t.Errorf("another node's shard: %v", o)
 		}
@@ -84,20 +84,20 @@ func TestOldEpochIsRefused(t *testing.T) {
 		}
 		nodes[1].fenced.Store(false)
 		if got := nodes[1].local(key(1, 1)); got != "$-1" {
-			t.Errorf("the key is there: %s", got)
+			t.Errorf("a refused write was executed: %s", got)
 		}
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
-			t.Errorf("under the right epoch: %v", o)
+			t.Errorf("with the correct epoch: %v", o)
 		}
 	})
 }
 
-// A shard opens between two requests of one turn: the second one does not overtake
-// the first, which was refused.
+// If a shard opens between two requests of the same generation, the second must not overtake the first, which was
+// refused.
 func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
-	// Shard 2 is this node's, but under an epoch that it does not know yet.
+	// Shard 2 belongs to this node, under an epoch that the node does not know yet.
 	later := changed(d, func(d *topology.Topology) { d.Assignments[2].Epoch = 9 })
 	r := dialAsMember(t, n, d, 2, 1)
 	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
@@ -117,15 +117,15 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 			f = r.frame()
 		}
 		if f.kind != want.kind || f.id != uint64(i+1) || want.kind == kindReply && string(f.content) != want.content {
-			t.Errorf("answer %d: kind %d, identity %d, %q", i+1, f.kind, f.id, f.content)
+			t.Errorf("response %d: kind %d, ID %d, %q", i+1, f.kind, f.id, f.content)
 		}
 		if seq, request, ok := readUvarint(f.content, true); f.kind == kindRefused && (!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
-			t.Errorf("answer %d returns %q of turn %d", i+1, request, seq)
+			t.Errorf("response %d returns %q with generation %d", i+1, request, seq)
 		}
 	}
 }
 
-// The same while the shard is busy, so that requests wait in its mailbox.
+// Requests that are queued in a busy shard's mailbox must not overtake a refused request either.
 func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
@@ -142,7 +142,7 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	h.Mailbox.Unlock()
 	for id := uint64(1); id <= 2; id++ {
 		if f := r.frame(); f.kind != kindRefused || f.id != id {
-			t.Errorf("kind %d, identity %d, %q", f.kind, f.id, f.content)
+			t.Errorf("kind %d, ID %d, %q", f.kind, f.id, f.content)
 		}
 	}
 	r.command(3, 1, n.request(9, "RPUSH", key(2, 1), "a"))
@@ -151,7 +151,7 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	}
 }
 
-// A fenced node refuses what was posted before it was fenced, too.
+// A fenced node also refuses requests that were queued before it was fenced.
 func TestFencingRefusesQueuedRequests(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
@@ -169,12 +169,11 @@ func TestFencingRefusesQueuedRequests(t *testing.T) {
 	}
 	n.fenced.Store(false)
 	if got := n.local(key(2, 1)); got != "$-1" {
-		t.Errorf("the key is there: %s", got)
+		t.Errorf("a refused write was executed: %s", got)
 	}
 }
 
-// puppet is a peer of the test's own that is dialled: it has the place of a node in
-// the directory.
+// fakePeer is a listener that stands in for a node of the topology. The test controls the connections that it accepts.
 type fakePeer struct {
 	t     testing.TB
 	l     net.Listener
@@ -230,12 +229,12 @@ func (p *fakePeer) accept() *rawConn {
 		}
 		return r
 	case <-time.After(waitTimeout):
-		p.t.Fatal("no stream")
-		panic("no stream")
+		p.t.Fatal("timed out waiting for a connection")
+		panic("unreachable")
 	}
 }
 
-// withPuppet starts a node whose peer, number 2, is a puppet, to which it has a stream.
+// withFakePeer starts a node that is connected to a fakePeer with node number 2.
 func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topology.Topology) {
 	t.Helper()
 	n, p, d := start(t, o), newFakePeer(t), newTopology(2)
@@ -246,8 +245,8 @@ func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topolog
 	return n, p, r, d
 }
 
-// Requests are answered in any order, and those that have no answer when the stream
-// breaks have an unknown outcome. What is asked then goes over the next stream.
+// Replies may arrive in any order. Requests that are unanswered when the connection breaks have an unknown outcome, and
+// later requests use the next connection.
 func TestConnectionBreaks(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, p, r, _ := withFakePeer(t, options{portable: portable})
@@ -278,8 +277,8 @@ func TestConnectionBreaks(t *testing.T) {
 			}
 		}
 		r = p.accept()
-		await(t, "another stream", func() bool { return n.net.Reachable(2) })
-		await(t, "a request over it", func() bool { return n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) })
+		await(t, "a new connection", func() bool { return n.net.Reachable(2) })
+		await(t, "a request to be sent on it", func() bool { return n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) })
 		r.send(encode(kindReply, r.frame().id, []byte("+again\r\n")))
 		if o := a.next(); o != (outcome{7, "replied", "+again"}) {
 			t.Error(o)
@@ -287,9 +286,8 @@ func TestConnectionBreaks(t *testing.T) {
 	})
 }
 
-// The turn of requests ends when one of them is refused, once for all of the turn. A
-// connection that is a loop of its own learns of that late, and goes on in the old one until
-// nothing of it is under way.
+// The generation advances once when any of its requests is refused. With the portable driver, a client's loop keeps
+// using the old generation until it has no requests in flight.
 func TestGenerations(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withFakePeer(t, options{portable: portable})
@@ -322,27 +320,27 @@ func TestGenerations(t *testing.T) {
 			want = make([]uint64, 5)
 		}
 		if got := []uint64{gen1, gen2, gen3, gen4, gen5}; !slices.Equal(got, want) {
-			t.Errorf("turns %d, want %d", got, want)
+			t.Errorf("got generations %d, want %d", got, want)
 		}
 	})
 }
 
-// What a peer must not say on a stream that this node has dialled ends the stream.
+// An invalid frame from the peer closes an outbound connection.
 func TestInvalidResponses(t *testing.T) {
 	ran := wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
 	for name, in := range map[string][]byte{
-		"a reply to nothing":       encode(kindReply, 1, []byte("+OK\r\n")),
-		"a refusal of nothing":     encode(kindRefused, 1, []byte{0}),
-		"a refusal without turn":   encode(kindRefused, 0, nil),
-		"a request":                encode(kindRequest, 1, []byte{0}),
-		"an order":                 encode(kindSagaRequest, 1, []byte{0}),
-		"a hello":                  encode(kindHello, 1, nil),
-		"a second welcome":         appendWelcome(nil, nil),
-		"an answer that is cut":    encode(kindSagaResponse, 0, ran[:len(ran)-1]),
-		"garbage":                  []byte("what is this, and what am I to do with it?"),
-		"zeros":                    make([]byte, 16),
-		"an announced large one":   binary.LittleEndian.AppendUint32(nil, MaxFrame+1),
-		"an answer of nonexistent": encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
+		"unsolicited reply":                     encode(kindReply, 1, []byte("+OK\r\n")),
+		"unsolicited refusal":                   encode(kindRefused, 1, []byte{0}),
+		"refusal without a generation":          encode(kindRefused, 0, nil),
+		"a request":                             encode(kindRequest, 1, []byte{0}),
+		"a saga request":                        encode(kindSagaRequest, 1, []byte{0}),
+		"a hello":                               encode(kindHello, 1, nil),
+		"a second welcome":                      appendWelcome(nil, nil),
+		"truncated saga response":               encode(kindSagaResponse, 0, ran[:len(ran)-1]),
+		"garbage":                               []byte("what is this, and what am I to do with it?"),
+		"zeros":                                 make([]byte, 16),
+		"oversized frame":                       binary.LittleEndian.AppendUint32(nil, MaxFrame+1),
+		"saga response for a nonexistent shard": encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, p, r, _ := withFakePeer(t, options{})
@@ -352,13 +350,13 @@ func TestInvalidResponses(t *testing.T) {
 			before := n.net.Refused()
 			r.send(in)
 			if o := a.next(); o.what != "unknown" {
-				t.Errorf("what was asked is %v", o)
+				t.Errorf("the in-flight request ended as %v, want unknown", o)
 			}
 			r.awaitClose()
 			if got := n.net.Refused(); got != before+1 {
-				t.Errorf("%d are counted", got-before)
+				t.Errorf("counted %d refusals, want 1", got-before)
 			}
-			p.accept() // it is dialled again
+			p.accept() // the peer is redialed
 			if got := n.panics.Load(); got != 0 {
 				t.Errorf("%d panics", got)
 			}
@@ -366,7 +364,7 @@ func TestInvalidResponses(t *testing.T) {
 	}
 }
 
-// An Asker that panics costs its stream, and nothing else.
+// A panic in a ReplyHandler closes its connection, and has no other effect.
 func TestHandlerPanicIsContained(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
 	a := newRecorder(t)
@@ -379,7 +377,7 @@ func TestHandlerPanicIsContained(t *testing.T) {
 	}
 	p.accept()
 	if got := n.panics.Load(); got != 1 {
-		t.Errorf("%d panics are counted", got)
+		t.Errorf("counted %d panics, want 1", got)
 	}
 }
 
@@ -387,24 +385,23 @@ type panicking struct{ *recorder }
 
 func (panicking) Replied(uint64, []byte) { panic("on purpose") }
 
-// A peer that does not read is given a bounded amount; once it reads again it is
-// given more.
+// Only a bounded amount is queued for a peer that does not read. Forwarding resumes once it reads again.
 func TestBackpressure(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withFakePeer(t, options{portable: portable})
 		a := newRecorder(t)
 		big := n.request(5, "SET", key(1, 1), strings.Repeat("x", 1<<20))
 		sent := 0
-		await(t, "a stream that is full", func() bool {
+		await(t, "the connection to fill up", func() bool {
 			if n.forward(2, a, uint64(sent), big) {
 				sent++
 				return false
 			}
 			return true
 		})
-		// What the sockets' buffers hold comes on top: a few megabytes.
+		// The socket buffers hold a few more megabytes.
 		if sent < softUnsentLimit>>20 || sent > softUnsentLimit>>20+64 {
-			t.Errorf("%d MB were taken", sent)
+			t.Errorf("%d MB were accepted", sent)
 		}
 		if o := n.do(3, "GET", "x"); o.what != "not sent" {
 			t.Error(o)
@@ -415,12 +412,12 @@ func TestBackpressure(t *testing.T) {
 				t.Fatal(o)
 			}
 		}
-		await(t, "a stream that takes more", func() bool { return n.forward(2, a, 1, big) })
+		await(t, "the connection to accept more", func() bool { return n.forward(2, a, 1, big) })
 	})
 }
 
-// A node reads what its peer answers even while that does not read what it asks: else
-// both would wait for ever, each with more to send than the other takes.
+// A node must keep reading replies while its peer is not reading its requests. Otherwise two nodes with large transfers
+// in both directions would deadlock.
 func TestLargeBothWays(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})

@@ -5,53 +5,53 @@ import (
 	"errors"
 )
 
-// kind says what a frame is.
+// frameKind identifies the type of a frame.
 type frameKind byte
 
 const (
 	kindHello   frameKind = iota + 1
-	kindWelcome           // to hello
+	kindWelcome           // the response to a hello
 
-	// From the node that has dialled.
-	kindRequest      // a command on one key
-	kindSagaRequest  // to a participant
-	kindSagaResponse // to a coordinator; also the other way, see engine.Order.Sink
-	kindRemoveWaiter // a waiter that waits no more
-	kindUnwatch      // a watch that is over
-	kindMessage      // a message on a topic
-	kindQuery        // a question on a topic
+	// Sent by the dialing node.
+	kindRequest      // a single-key command
+	kindSagaRequest  // a saga request for a participant
+	kindSagaResponse // a saga response for a coordinator; sent in both directions, see engine.SagaRequest.Sink
+	kindRemoveWaiter // removes a blocked client from a key
+	kindUnwatch      // removes a WATCH from a key
+	kindMessage      // a one-way message on a topic
+	kindQuery        // a query on a topic
 
-	// From the other one.
-	kindReply         // to a request, in RESP
-	kindRefused       // of a request, with the request itself: nothing was done
-	kindQueryResponse // to a question
+	// Sent by the accepting node.
+	kindReply         // the RESP reply to a request
+	kindRefused       // returns a request that was not executed
+	kindQueryResponse // the response to a query
 
-	kindCall // from the node that has dialled: a command on several keys, see Loop.Call
+	kindCall // from the dialing node: a multi-key command; see Loop.Call
 
-	kindReplicationHello // a hello for a link on which only this node's log goes, see DialLog
+	kindReplicationHello // a hello that opens a replication link; see DialReplica
 
-	kindKeyCounts // from the node that has dialled: a question for its engine.TallyView
+	kindKeyCounts // from the dialing node: requests the peer's engine.KeyCounts
 
-	kindPiggyback // from the other one, see Riders
+	kindPiggyback // from the accepting node; see Piggybacker
 
-	kindDeferred // from the other one: like kindRefused, but because the request's burst has used up its window
+	kindDeferred // from the accepting node: like kindRefused, but because the request's burst has used up its window
 
-	kindPart // in both directions: a part of a frame that is larger than MaxFrame, see split
+	kindPart // in both directions: part of a frame that is larger than MaxFrame; see splitFrame
 
 	kindEnd
 )
 
-// A frame is its length (4 bytes, of what follows), its kind, an identity that
-// replies repeat (a varint), and its content.
+// A frame consists of a 4-byte length that excludes itself, a kind byte, a varint ID that replies echo, and the
+// content.
 const (
 	lengthBytes = 4
 	maxVarint   = binary.MaxVarintLen64
 	maxHeader   = lengthBytes + 1 + maxVarint
 	minFrame    = 2
-	// MaxFrame bounds a frame. Anything larger is sent in parts. Memory follows what
-	// arrives, not what is announced.
+	// MaxFrame is the maximum size of a frame in bytes. Anything larger is sent in parts. Receivers allocate memory as
+	// data arrives, not according to the announced length.
 	MaxFrame = 1 << 30
-	// maxHello bounds the first frame, which may come from anybody.
+	// maxHello is the maximum size of the first frame, which arrives before the sender has been identified.
 	maxHello = 1 << 10
 )
 
@@ -60,7 +60,8 @@ var (
 	errTooLarge = errors.New("frame too large")
 )
 
-// begin appends the head of a frame; finish gives it its length.
+// beginFrame appends a frame header and returns its offset. After appending the content, call finishFrame to fill in
+// the length.
 func beginFrame(dst []byte, k frameKind, id uint64) (out []byte, start int) {
 	start = len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(k))
@@ -71,14 +72,15 @@ func finishFrame(dst []byte, start int) {
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthBytes))
 }
 
-// frame is one that was parsed. content names memory of the input.
+// frame is a parsed frame. content aliases the input.
 type frame struct {
 	kind    frameKind
 	id      uint64
 	content []byte
 }
 
-// next takes a frame from the front of in, n bytes long; n is 0 if it is not whole.
+// parseFrame parses the frame at the start of in and returns it with its size n. n is 0 if the frame is incomplete. A
+// frame larger than limit is an error.
 func parseFrame(in []byte, limit int) (f frame, n int, err error) {
 	if len(in) < lengthBytes {
 		return frame{}, 0, nil

@@ -27,7 +27,7 @@ func TestFrameRoundTrip(t *testing.T) {
 		for _, w := range want {
 			for cut := range len(encode(w.kind, w.id, w.content)) {
 				if _, n, err := parseFrame(rest[:cut], MaxFrame); n != 0 || err != nil {
-					t.Fatalf("%d bytes of %x: took %d, %v", cut, rest, n, err)
+					t.Fatalf("%d bytes of %x: consumed %d, %v", cut, rest, n, err)
 				}
 			}
 			f, n, err := parseFrame(rest, MaxFrame)
@@ -37,7 +37,7 @@ func TestFrameRoundTrip(t *testing.T) {
 			rest = rest[n:]
 		}
 		if len(rest) > 0 {
-			t.Fatalf("%x is left", rest)
+			t.Fatalf("%x was not consumed", rest)
 		}
 	})
 }
@@ -50,21 +50,21 @@ func TestMalformedFrames(t *testing.T) {
 		most int
 		want error
 	}{
-		"nothing in it":         {binary.LittleEndian.AppendUint32(nil, 0), MaxFrame, errFrame},
-		"a byte in it":          {append(binary.LittleEndian.AppendUint32(nil, 1), 1), MaxFrame, errFrame},
-		"kind 0":                {encode(0, 1, nil), MaxFrame, errFrame},
-		"a kind that is none":   {encode(kindEnd, 1, nil), MaxFrame, errFrame},
-		"the last kind":         {encode(255, 1, nil), MaxFrame, errFrame},
-		"an identity too long":  {long, MaxFrame, errFrame},
-		"an identity cut":       {append(binary.LittleEndian.AppendUint32(nil, 2), byte(kindReply), 128), MaxFrame, errFrame},
-		"longer than it may be": {encode(kindReply, 1, make([]byte, 99)), 100, errTooLarge},
-		"announced too long":    {binary.LittleEndian.AppendUint32(nil, MaxFrame+1), MaxFrame, errTooLarge},
-		"announced for ever":    {binary.LittleEndian.AppendUint32(nil, math.MaxUint32), MaxFrame, errTooLarge},
-		"as long as it may be":  {encode(kindReply, 1, make([]byte, 98)), 100, nil},
-		"announced, not there":  {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
+		"empty":                           {binary.LittleEndian.AppendUint32(nil, 0), MaxFrame, errFrame},
+		"one byte":                        {append(binary.LittleEndian.AppendUint32(nil, 1), 1), MaxFrame, errFrame},
+		"kind 0":                          {encode(0, 1, nil), MaxFrame, errFrame},
+		"unknown kind":                    {encode(kindEnd, 1, nil), MaxFrame, errFrame},
+		"kind 255":                        {encode(255, 1, nil), MaxFrame, errFrame},
+		"ID too long":                     {long, MaxFrame, errFrame},
+		"truncated ID":                    {append(binary.LittleEndian.AppendUint32(nil, 2), byte(kindReply), 128), MaxFrame, errFrame},
+		"over the limit":                  {encode(kindReply, 1, make([]byte, 99)), 100, errTooLarge},
+		"announced length over the limit": {binary.LittleEndian.AppendUint32(nil, MaxFrame+1), MaxFrame, errTooLarge},
+		"maximum announced length":        {binary.LittleEndian.AppendUint32(nil, math.MaxUint32), MaxFrame, errTooLarge},
+		"at the limit":                    {encode(kindReply, 1, make([]byte, 98)), 100, nil},
+		"announced but incomplete":        {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
 	} {
 		if _, _, err := parseFrame(c.in, c.most); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", name, err, c.want)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }
@@ -78,11 +78,11 @@ func FuzzParseFrame(f *testing.F) {
 			return
 		}
 		if n > len(in) || len(f.content) > n {
-			t.Fatalf("took %d of %d bytes", n, len(in))
+			t.Fatalf("consumed %d of %d bytes", n, len(in))
 		}
 		again, m, err := parseFrame(encode(f.kind, f.id, f.content), MaxFrame)
 		if err != nil || m == 0 || again.kind != f.kind || again.id != f.id || string(again.content) != string(f.content) {
-			t.Fatalf("%v comes back as %v, %v", f, again, err)
+			t.Fatalf("%v round-trips as %v, %v", f, again, err)
 		}
 	})
 }

@@ -11,25 +11,24 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// protocol is the newest version of the streams that this node speaks, and leastProtocol
-// the oldest. Two nodes speak the newest that both know.
+// protocolVersion and minProtocolVersion are the newest and the oldest peer protocol versions that this node supports.
+// Two nodes use the newest version that both support.
 const protocolVersion, minProtocolVersion = 1, 1
 
-// helloPatience is how long the two sides may take over their first words.
+// handshakeTimeout is the time limit for each step of connection setup: dialing, authentication and the hello.
 const handshakeTimeout = 2 * time.Second
 
-// hello is the first frame of a stream: who dials, and whom it means. It stays as it is in
-// all versions, which may add something at its end; what a node does not know there it
-// passes over.
+// hello is the first frame on a connection. It identifies the dialing node and the intended recipient. Its layout is
+// the same in all protocol versions, except that a version may append fields, which older nodes ignore.
 type hello struct {
 	clusterID   string
 	id          string
 	number      topology.MemberNumber
 	incarnation uint64
 	to          topology.MemberNumber
-	minVersion  uint64 // the oldest version of the streams that it speaks
-	// process is the incarnation of to that is meant: the next one knows nothing of what this
-	// one has promised, and must not be asked for it.
+	minVersion  uint64 // oldest protocol version that the sender supports
+	// toIncarnation is the intended incarnation of the recipient. A later incarnation must refuse the connection,
+	// because it does not know how this one voted in transactions.
 	toIncarnation uint64
 }
 
@@ -64,7 +63,7 @@ func parseHello(f *frame) (*hello, error) {
 		return nil, errFrame
 	}
 	if f.id < minProtocolVersion || h.minVersion > protocolVersion {
-		return nil, fmt.Errorf("it speaks the versions %d to %d of the streams, this node %d to %d: their versions of troupe are too far apart",
+		return nil, fmt.Errorf("incompatible Troupe versions: the dialing node supports peer protocol %d to %d, the accepting node %d to %d",
 			h.minVersion, f.id, minProtocolVersion, protocolVersion)
 	}
 	return h, nil
@@ -86,10 +85,10 @@ func readString(b []byte, ok bool) (string, []byte, bool) {
 	return string(b[:n]), b[n:], true
 }
 
-// errEarly is for peers that are faster than this node, which is only becoming a member.
-var errNotMember = errors.New("this node is in no cluster yet")
+// errNotMember is returned to peers that dial this node before it has finished joining.
+var errNotMember = errors.New("node has not joined a cluster yet")
 
-// admit tells why the node of h gets no stream here.
+// checkHello returns an error if the sender of h must not connect to this node.
 func (n *Network) checkHello(h *hello) error {
 	d := n.env.Topology.Load()
 	me := d.LocalMember()
@@ -97,25 +96,26 @@ func (n *Network) checkHello(h *hello) error {
 		return errNotMember
 	}
 	if h.clusterID != d.ClusterID {
-		return fmt.Errorf("it belongs to the cluster %s, this node to %s (%s)", h.clusterID, d.ClusterID, d.ClusterName)
+		return fmt.Errorf("cluster mismatch: the dialing node is in cluster %s, the accepting node in %s (%s)", h.clusterID, d.ClusterID, d.ClusterName)
 	}
 	m := d.ByID(h.id)
 	switch {
 	case h.number == d.Self:
-		return errors.New("it says that it is this node")
+		return errors.New("the dialing node has the same number as the accepting node")
 	case h.to != d.Self:
-		return fmt.Errorf("it means node number %d, this one has the number %d", h.to, d.Self)
+		return fmt.Errorf("connection is intended for node number %d, but reached node number %d", h.to, d.Self)
 	case h.toIncarnation != me.Incarnation:
-		return errors.New("it means another process of this node")
+		return errors.New("connection is intended for a different incarnation of the accepting node")
 	case m == nil || m.Number != h.number:
-		return fmt.Errorf("the node %s is no member that this node knows of yet", h.id)
+		return fmt.Errorf("node %s is not a known member yet", h.id)
 	case m.Incarnation != h.incarnation:
-		return fmt.Errorf("it is another process than the one that this node knows as %s", h.id)
+		return fmt.Errorf("incarnation does not match the one known for node %s", h.id)
 	}
 	return nil
 }
 
-// welcome answers a hello: with nothing, or why not.
+// appendWelcome appends the response to a hello. Its content is empty on success, and otherwise the reason for the
+// refusal.
 func appendWelcome(dst []byte, reason error) []byte {
 	dst, start := beginFrame(dst, kindWelcome, protocolVersion)
 	if reason != nil {
@@ -125,7 +125,7 @@ func appendWelcome(dst []byte, reason error) []byte {
 	return dst
 }
 
-// greet speaks first on a connection that was dialled.
+// sendHello sends the hello on a dialed connection and waits for the welcome.
 func sendHello(c net.Conn, k frameKind, h *hello) error {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err

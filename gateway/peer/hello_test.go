@@ -26,17 +26,17 @@ func TestHelloRoundTrip(t *testing.T) {
 	}
 	for i := range f.content {
 		if _, err := parseHello(&frame{kindHello, protocolVersion, f.content[:i]}); !errors.Is(err, errFrame) {
-			t.Errorf("cut to %d bytes: %v", i, err)
+			t.Errorf("truncated to %d bytes: %v", i, err)
 		}
 	}
 	h.number = topology.MaxMembers + 1
 	f, _, _ = parseFrame(h.append(nil, kindHello), maxHello)
 	if _, err := parseHello(&f); !errors.Is(err, errFrame) {
-		t.Error("a number that none has: ", err)
+		t.Error("out-of-range node number: ", err)
 	}
 }
 
-// Who does not belong is told why, and counted.
+// A hello from a node that must not connect is refused with a reason, and counted.
 func TestHelloIsRefused(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
@@ -44,27 +44,27 @@ func TestHelloIsRefused(t *testing.T) {
 		change func(h *hello)
 		why    string
 	}{
-		"another cluster":            {func(h *hello) { h.clusterID = strings.Repeat("f", 40) }, "it belongs to the cluster ffff"},
-		"no cluster":                 {func(h *hello) { h.clusterID = "" }, "it belongs to the cluster "},
-		"an unknown node":            {func(h *hello) { h.id = strings.Repeat("e", 40) }, "no member"},
-		"no node":                    {func(h *hello) { h.id = "" }, "no member"},
-		"another node's number":      {func(h *hello) { h.number = 3 }, "no member"},
-		"this node itself":           {func(h *hello) { h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation }, "it says that it is this node"},
-		"an earlier process":         {func(h *hello) { h.incarnation-- }, "another process"},
-		"meant for another":          {func(h *hello) { h.to = 2 }, "this one has the number 1"},
-		"meant for the last process": {func(h *hello) { h.toIncarnation-- }, "another process of this node"},
-		"much newer":                 {func(h *hello) { h.minVersion = protocolVersion + 1 }, "too far apart"},
+		"another cluster":                       {func(h *hello) { h.clusterID = strings.Repeat("f", 40) }, "the dialing node is in cluster ffff"},
+		"no cluster":                            {func(h *hello) { h.clusterID = "" }, "cluster mismatch"},
+		"an unknown node":                       {func(h *hello) { h.id = strings.Repeat("e", 40) }, "not a known member"},
+		"no node":                               {func(h *hello) { h.id = "" }, "not a known member"},
+		"another node's number":                 {func(h *hello) { h.number = 3 }, "not a known member"},
+		"this node itself":                      {func(h *hello) { h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation }, "same number as the accepting node"},
+		"an earlier incarnation":                {func(h *hello) { h.incarnation-- }, "incarnation does not match"},
+		"intended for another node":             {func(h *hello) { h.to = 2 }, "reached node number 1"},
+		"intended for the previous incarnation": {func(h *hello) { h.toIncarnation-- }, "different incarnation of the accepting node"},
+		"a much newer version":                  {func(h *hello) { h.minVersion = protocolVersion + 1 }, "incompatible Troupe versions"},
 	} {
 		before := n.net.Refused()
 		h := helloFrom(n, d, 2, 1)
 		c.change(h)
 		r := dial(t, n)
 		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") || !strings.Contains(err.Error(), c.why) {
-			t.Errorf("%s: %v, want %q", name, err, c.why)
+			t.Errorf("%s: got %v, want %q", name, err, c.why)
 		}
 		r.awaitClose()
 		if got := n.net.Refused(); got != before+1 {
-			t.Errorf("%s: %d refusals are counted, want 1", name, got-before)
+			t.Errorf("%s: counted %d refusals, want 1", name, got-before)
 		}
 	}
 	checkHealthy(t, nodes)
@@ -78,17 +78,17 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 		r := dialUnauthenticated(t, n)
 		r.send(helloFrom(n, d, 2, 1).append(nil, k))
 		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
-			t.Errorf("kind %d is answered with %q", k, response)
+			t.Errorf("kind %d was answered with %q", k, response)
 		}
 	}
-	// This is what a node sees if a process relays a handshake that was meant for another one.
+	// This simulates a handshake that is relayed to a different node than the intended one.
 	if err := authenticate(t, dialUnauthenticated(t, n).Conn, nodes[1]); !errors.Is(err, auth.ErrWrongRecipient) {
 		t.Errorf("got %v, want ErrWrongRecipient", err)
 	}
 	checkHealthy(t, nodes)
 }
 
-// unaffected checks that the nodes' own streams work and nothing has panicked.
+// checkHealthy checks that the nodes' own connections still work and that nothing has panicked.
 func checkHealthy(t *testing.T, nodes []*node) {
 	t.Helper()
 	for i, n := range nodes {
@@ -102,7 +102,8 @@ func checkHealthy(t *testing.T, nodes []*node) {
 	}
 }
 
-// TestLaterVersionsAreWelcome, if they speak this one too, whatever they say beyond it.
+// TestNewerVersionsAreAccepted verifies that a newer node is accepted if it also supports this protocol version, and
+// that extra hello fields are ignored.
 func TestNewerVersionsAreAccepted(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	b := append(helloFrom(nodes[0], d, 2, 1).append(nil, kindHello), "news"...)
@@ -111,25 +112,24 @@ func TestNewerVersionsAreAccepted(t *testing.T) {
 	r := dial(t, nodes[0])
 	r.send(b)
 	if f := r.frame(); f.kind != kindWelcome || len(f.content) > 0 {
-		t.Errorf("answer %v %q", f, f.content)
+		t.Errorf("unexpected response %v %q", f, f.content)
 	}
 	checkHealthy(t, nodes)
 }
 
-// A node that is in no cluster has no peers, whatever they say.
+// A node that is not in a cluster refuses all peers.
 func TestNonMemberRefusesPeers(t *testing.T) {
 	n := start(t, options{})
 	for _, number := range []topology.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
 		r := dial(t, n)
-		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "no cluster") {
+		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "has not joined a cluster") {
 			t.Errorf("number %d: %v", number, err)
 		}
 	}
 }
 
-// What comes instead of a hello ends the connection at once, or once the patience
-// with it is over.
+// Anything other than a valid hello closes the connection, either immediately or after the handshake timeout.
 func TestInvalidHello(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
@@ -139,18 +139,18 @@ func TestInvalidHello(t *testing.T) {
 		whole := helloFrom(n, d, 2, 1).append(nil, kindHello)
 		long := binary.LittleEndian.AppendUint32(nil, maxHello+1)
 		for name, in := range map[string][]byte{
-			"nothing":         {},
-			"half a hello":    whole[:len(whole)-1],
-			"its length":      whole[:lengthBytes],
-			"RESP":            []byte("*1\r\n$4\r\nPING\r\n"),
-			"HTTP":            []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
-			"zeros":           make([]byte, 64),
-			"announced long":  long,
-			"another frame":   encode(kindRequest, 1, make([]byte, 100)),
-			"an empty hello":  encode(kindHello, protocolVersion, nil),
-			"a welcome":       appendWelcome(nil, nil),
-			"two hellos":      append(bytes.Clone(whole), whole...),
-			"nothing further": append(bytes.Clone(whole), 0, 0, 0, 0),
+			"nothing":                     {},
+			"half a hello":                whole[:len(whole)-1],
+			"only a length":               whole[:lengthBytes],
+			"RESP":                        []byte("*1\r\n$4\r\nPING\r\n"),
+			"HTTP":                        []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
+			"zeros":                       make([]byte, 64),
+			"oversized hello":             long,
+			"another frame":               encode(kindRequest, 1, make([]byte, 100)),
+			"an empty hello":              encode(kindHello, protocolVersion, nil),
+			"a welcome":                   appendWelcome(nil, nil),
+			"two hellos":                  append(bytes.Clone(whole), whole...),
+			"empty frame after the hello": append(bytes.Clone(whole), 0, 0, 0, 0),
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -163,7 +163,7 @@ func TestInvalidHello(t *testing.T) {
 	})
 }
 
-// Greet gives up with whoever does not answer as a node does.
+// sendHello fails unless the other side responds with a valid welcome.
 func TestSendHelloErrors(t *testing.T) {
 	t.Parallel()
 	h := &hello{clusterID, "id", 1, 2, 3, 4, 5}
@@ -177,7 +177,7 @@ func TestSendHelloErrors(t *testing.T) {
 		"another frame":   {answer: encode(kindReply, 1, nil), want: "malformed"},
 		"garbage":         {answer: []byte("-ERR what is this?\r\n"), want: "too large"},
 		"zeros":           {answer: make([]byte, 8), want: "malformed"},
-		"announced long":  {answer: binary.LittleEndian.AppendUint32(nil, maxHello+1), want: "too large"},
+		"oversized frame": {answer: binary.LittleEndian.AppendUint32(nil, maxHello+1), want: "too large"},
 		"hangs up":        {close: true, want: "EOF"},
 		"hangs up midway": {answer: appendWelcome(nil, nil)[:5], close: true, want: "EOF"},
 		"silence":         {want: "timeout"},
@@ -191,7 +191,7 @@ func TestSendHelloErrors(t *testing.T) {
 				if _, err := readFrame(far); err != nil {
 					return
 				}
-				_, _ = far.Write(c.answer) // the other end may have given up
+				_, _ = far.Write(c.answer) // the other end may already have closed
 				if c.close {
 					far.Close()
 				}
@@ -200,16 +200,16 @@ func TestSendHelloErrors(t *testing.T) {
 			began := time.Now()
 			err := sendHello(near, kindHello, h)
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("%v, want %q", err, c.want)
+				t.Errorf("got %v, want %q", err, c.want)
 			}
 			if c.want == "timeout" && time.Since(began) < handshakeTimeout {
-				t.Error("gave up too early")
+				t.Error("timed out too early")
 			}
 		})
 	}
 }
 
-// Refusals are counted all, and logged once a second at most.
+// All refusals are counted, but at most one is logged per second.
 func TestRefusalLogIsRateLimited(t *testing.T) {
 	nodes, _ := cluster(t, 2, options{})
 	n := nodes[0]
@@ -222,22 +222,23 @@ func TestRefusalLogIsRateLimited(t *testing.T) {
 		r.Close()
 	}
 	if got := n.net.Refused() - before; got != strangers {
-		t.Errorf("%d refusals are counted, want %d", got, strangers)
+		t.Errorf("counted %d refusals, want %d", got, strangers)
 	}
 	took := time.Since(began)
 	lines := 0
 	for _, line := range n.log.all() {
-		if strings.Contains(line, "refused a stream") {
+		if strings.Contains(line, "refused peer connection") {
 			lines++
 		}
 	}
 	if limit := int(took/time.Second) + 2; lines == 0 || lines > limit {
-		t.Errorf("%d lines are logged in %v", lines, took)
+		t.Errorf("logged %d lines in %v", lines, took)
 	}
 	checkHealthy(t, nodes)
 }
 
-// A system goes on to send what a process has written that is dead by now. That does not count once the node has another process.
+// The kernel keeps delivering what a process wrote before it died. That data must be ignored once the node has a new
+// incarnation.
 func TestPreviousIncarnationIsIgnored(t *testing.T) {
 	n, _, _, d := withFakePeer(t, options{})
 	r := dialAsMember(t, n, d, 2, 1)
@@ -245,6 +246,6 @@ func TestPreviousIncarnationIsIgnored(t *testing.T) {
 	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
 	r.awaitClose()
 	if got := n.local(key(0, 1)); got != "$-1" {
-		t.Errorf("the key is there: %s", got)
+		t.Errorf("a stale write was executed: %s", got)
 	}
 }

@@ -13,18 +13,17 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// hostile sends a stream's bytes to a node and waits until it has ended.
+// sendHostile opens an admitted connection, sends in, and waits for the node to close it.
 func sendHostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
 	t.Helper()
 	r := dialAsMember(t, n, d, 2, 1)
-	_, _ = r.Write(in) // the node may have had enough
+	_, _ = r.Write(in) // the node may already have closed the connection
 	_ = r.Conn.(*net.TCPConn).CloseWrite()
 	r.awaitClose()
 	r.Close()
 }
 
-// Frames that are changed, cut, doubled or made up come from one who is admitted:
-// they cost that stream at most.
+// Corrupted, truncated or duplicated frames from an admitted peer affect nothing but their own connection.
 func TestHostileFrames(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
@@ -55,7 +54,7 @@ func TestHostileFrames(t *testing.T) {
 				changed := slices.Clone(f)
 				changed[at] ^= by
 				if at == 3 {
-					continue // announces up to a gigabyte, see TestAnnouncements
+					continue // would announce up to a gigabyte; see TestAnnouncedSizeIsNotAllocated
 				}
 				sendHostile(t, n, d, changed)
 			}
@@ -66,7 +65,7 @@ func TestHostileFrames(t *testing.T) {
 	checkHealthy(t, nodes)
 }
 
-// awaitShards waits until the shards are through with what they were told.
+// awaitShards waits until the shards have processed all queued messages.
 func (n *node) awaitShards() {
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
@@ -75,7 +74,7 @@ func (n *node) awaitShards() {
 	}
 }
 
-// What is well-formed and not for this shard, or no step at all, is refused.
+// A well-formed frame is refused if it is addressed to the wrong shard or contains an invalid step.
 func TestMisroutedSagaRequests(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
@@ -97,21 +96,21 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		in   []byte
 		good bool
 	}{
-		"a step":                    {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, here}}), true},
-		"a step elsewhere":          {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
-		"a step of this node":       {step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
-		"a waiter":                  {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, here}}), true},
-		"a waiter elsewhere":        {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
-		"a lock":                    {lock(engine.Lock{}, here), true},
-		"a lock elsewhere":          {lock(engine.Lock{}, elsewhere), false},
-		"a lock to serve elsewhere": {lock(engine.Lock{Serve: true}, elsewhere), false},
-		"a shard that is none":      {run(engine.Work{Shard: shards}), false},
-		"a waiter gone elsewhere":   {encode(kindRemoveWaiter, 0, far.append(nil)), false},
-		"a watch gone elsewhere":    {encode(kindUnwatch, 0, far.append(nil)), false},
-		"an unknown topic":          {encode(kindMessage, 1<<laneBits, []byte{'?'}), false},
-		"no topic":                  {encode(kindQuery, 1, nil), false},
-		"a reply":                   {encode(kindReply, 1, []byte("+OK\r\n")), false},
-		"a welcome":                 {appendWelcome(nil, nil), false},
+		"a step":                             {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, here}}), true},
+		"a step for another shard":           {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
+		"a step that is not a shard command": {step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
+		"a waiter":                           {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, here}}), true},
+		"a waiter for another shard":         {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
+		"a lock":                             {lock(engine.Lock{}, here), true},
+		"a lock for another shard":           {lock(engine.Lock{}, elsewhere), false},
+		"a serve lock for another shard":     {lock(engine.Lock{Serve: true}, elsewhere), false},
+		"a nonexistent shard":                {run(engine.Work{Shard: shards}), false},
+		"a waiter removal for another shard": {encode(kindRemoveWaiter, 0, far.append(nil)), false},
+		"an unwatch for another shard":       {encode(kindUnwatch, 0, far.append(nil)), false},
+		"an unknown topic":                   {encode(kindMessage, 1<<laneBits, []byte{'?'}), false},
+		"no topic":                           {encode(kindQuery, 1, nil), false},
+		"a reply":                            {encode(kindReply, 1, []byte("+OK\r\n")), false},
+		"a welcome":                          {appendWelcome(nil, nil), false},
 	} {
 		before := n.net.Refused()
 		sendHostile(t, n, d, append(c.in, encode(kindRequest, 1, append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
@@ -120,7 +119,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 			want++
 		}
 		if got := n.net.Refused(); got != want {
-			t.Errorf("%s: %d are counted", name, got-before)
+			t.Errorf("%s: counted %d refusals", name, got-before)
 		}
 		n.awaitShards()
 		if p := n.panics.Load(); p != 0 {
@@ -128,14 +127,14 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		}
 		for i, h := range n.node.Env.Shards {
 			if p := h.Mailbox.Panics(); p != 0 {
-				t.Fatalf("%s: shard %d has recovered from a panic", name, i)
+				t.Fatalf("%s: shard %d recovered from a panic", name, i)
 			}
 		}
 	}
 	checkHealthy(t, nodes)
 }
 
-// Memory follows what arrives, not what is announced.
+// Memory use depends on the bytes received, not on the announced frame size.
 func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	var before, after runtime.MemStats
@@ -149,12 +148,11 @@ func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
 	checkHealthy(t, nodes)
 	runtime.ReadMemStats(&after)
 	if took := int64(after.HeapAlloc) - int64(before.HeapAlloc); took > 64<<20 {
-		t.Errorf("a hundred announcements take %d MB", took>>20)
+		t.Errorf("100 announced frames use %d MB", took>>20)
 	}
 }
 
-// What a peer has asked is answered in full, though it hangs up, and the memory of a
-// large command is not kept.
+// All requests of a peer are answered even if it closes its sending side.
 func TestHalfClosedPeer(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, d := cluster(t, 2, options{portable: portable})
@@ -171,24 +169,24 @@ func TestHalfClosedPeer(t *testing.T) {
 		}
 		for i := range count {
 			if f := r.frame(); f.id != uint64(i) || string(f.content) != fmt.Sprintf(":%d\r\n", i+1) {
-				t.Fatalf("answer %d: %d %q", i, f.id, f.content)
+				t.Fatalf("reply %d: ID %d, %q", i, f.id, f.content)
 			}
 		}
 		r.awaitClose()
 	})
 }
 
-// The list of words of a large command is not kept, nor what the words of any name.
+// A large argument slice is not retained, and a retained slice does not keep its arguments alive.
 func TestArgsAreNotRetained(t *testing.T) {
 	s := &inboundConn{}
 	s.request.Args = make([][]byte, maxRetainedArgs+1)
 	s.finishInput()
 	if s.request.Args != nil {
-		t.Error("a long list is kept")
+		t.Error("a large slice was retained")
 	}
 	s.request.Args = append(make([][]byte, 0, maxRetainedArgs), []byte("large"))[:0]
 	s.finishInput()
 	if s.request.Args == nil || s.request.Args[:1][0] != nil {
-		t.Error("a short list is not kept empty")
+		t.Error("a small slice was not retained and cleared")
 	}
 }

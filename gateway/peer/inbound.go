@@ -11,15 +11,15 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// serving is a stream that a peer has opened, with its requests. It is a netloop.Session.
+// inboundConn serves the requests on a connection that a peer has opened. It implements eventloop.Session.
 type inboundConn struct {
 	net  *Network
 	loop *Loop
 	conn *eventloop.Conn
 
-	from        topology.MemberNumber // 0 before its hello
-	helloTimer  *time.Timer           // until then
-	incarnation uint64                // its incarnation
+	from        topology.MemberNumber // 0 until the hello has been accepted
+	helloTimer  *time.Timer           // closes the connection if no hello arrives
+	incarnation uint64                // the peer's incarnation
 	lanes       *lanes
 	barrier     barrier
 	piggyback   piggybackState
@@ -34,11 +34,12 @@ type inboundConn struct {
 	locked       *shard.Handle
 	now          int64
 	fenced       bool
-	served       uint64 // requests and orders in this turn
+	served       uint64 // commands and saga requests served in the current call to Data
 	scriptCalls  scriptCalls
 }
 
-// outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.
+// peerRestarted reports whether the peer has a newer incarnation than the one that opened this connection. Any data
+// that still arrives was delayed in the network and may be minutes old.
 func (c *inboundConn) peerRestarted() bool {
 	if c.from == 0 {
 		return false
@@ -47,7 +48,7 @@ func (c *inboundConn) peerRestarted() bool {
 	return m != nil && m.Incarnation != c.incarnation
 }
 
-// openServing is the netloop.Opener for connections that have authenticated.
+// openInbound is the eventloop.Opener for authenticated connections.
 func (n *Network) openInbound(c *eventloop.Conn, worker any) eventloop.Session {
 	s := &inboundConn{net: n, conn: c, loop: n.LoopOf(worker)}
 	c.Framed = true
@@ -61,7 +62,7 @@ func (n *Network) openInbound(c *eventloop.Conn, worker any) eventloop.Session {
 	return s
 }
 
-// Data implements netloop.Session.
+// Data implements eventloop.Session.
 func (c *inboundConn) Data(in []byte) (consumed int) {
 	if c.peerRestarted() {
 		c.conn.Close()
@@ -99,7 +100,8 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-// passed closes the connection if there is an error.
+// checkError returns true if err is nil. Otherwise it records the error and closes the connection once its output has
+// been sent.
 func (c *inboundConn) checkError(err error) bool {
 	if err == nil {
 		return true
@@ -118,12 +120,12 @@ func (c *inboundConn) handleFrame(f *frame) error {
 		c.served++
 		return c.handleRequest(f)
 	}
-	c.unlockShard() // others may take long
+	c.unlockShard() // other frames can be slow, so do not hold the mailbox lock
 	switch f.kind {
 	case kindSagaRequest:
 		c.served++
 		if c.fenced {
-			return nil // as if it were lost: the coordinator asks again, or learns that this node is down
+			return nil // drop it; the coordinator retries, or learns that this node is down
 		}
 		return c.handleSagaRequest(f.content)
 	case kindCall:
@@ -166,14 +168,15 @@ func (c *inboundConn) handleHello(f *frame) error {
 	return err
 }
 
-// frame answers with a frame.
+// writeFrame appends a complete frame to the output.
 func (c *inboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	out, start := beginFrame(c.conn.W.Buf, k, id)
 	c.conn.W.Buf = append(out, content...)
 	c.endFrame(start)
 }
 
-// finish ends a frame in the connection's output.
+// endFrame completes the frame that begins at start, inserts any piggybacked messages before it, and passes it through
+// the output gate.
 func (s *inboundConn) endFrame(start int) {
 	s.conn.W.Buf = finishOrSplit(s.conn.W.Buf, start)
 	if c := &s.scriptCalls; len(c.list) > 0 {
@@ -188,8 +191,8 @@ func (s *inboundConn) endFrame(start int) {
 	s.conn.EndFrame(start)
 }
 
-// command runs a command on one key: at once if it can take the ownership of the shard, which it keeps for the next
-// command; otherwise by a message.
+// handleRequest runs a single-key command. It runs inline if the shard's mailbox lock is available, and keeps the lock
+// for the next command. Otherwise the command is posted to the shard.
 func (c *inboundConn) handleRequest(f *frame) error {
 	generation, r, err := c.currentRequest(f)
 	if err != nil {
@@ -248,13 +251,13 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	return nil
 }
 
-// refuse returns a request to its sender.
+// refuse returns a request to its sender without running it, and raises the shard's barrier.
 func (c *inboundConn) refuse(f *frame, index int, generation uint64) {
 	c.barrier.raise(index, generation)
 	c.writeFrame(kindRefused, f.id, f.content)
 }
 
-// acquire releases the mailbox that is owned and acquires h's.
+// lockShard releases the mailbox lock that is currently held, and tries to lock h's mailbox.
 func (c *inboundConn) lockShard(h *shard.Handle) bool {
 	c.unlockShard()
 	if !h.Mailbox.TryLockSpin() {
@@ -271,7 +274,7 @@ func (c *inboundConn) unlockShard() {
 	}
 }
 
-// rest ends a turn.
+// finishInput releases the locks and buffers used during a call to Data.
 func (c *inboundConn) finishInput() {
 	c.unlockShard()
 	c.piggyback.end(c.from)
@@ -285,10 +288,10 @@ func (c *inboundConn) finishInput() {
 	}
 }
 
-// Served returns how many commands, and parts of commands, this node has run for clients of other nodes.
+// Served returns the number of commands and saga requests that this node has run for other nodes.
 func (n *Network) Served() uint64 { return n.served.Load() }
 
-// forget drops a request's words. It keeps their list for the next request, unless that is large.
+// clearArgs drops a request's references to its arguments. It keeps the slice for the next request, unless it is large.
 func clearArgs(r *wire.Request) {
 	if cap(r.Args) > maxRetainedArgs {
 		r.Args = nil
@@ -296,17 +299,17 @@ func clearArgs(r *wire.Request) {
 	clear(r.Args[:cap(r.Args)])
 }
 
-// keptWords is the longest list of words that is kept.
+// maxRetainedArgs is the largest capacity at which an argument slice is kept for reuse.
 const maxRetainedArgs = 64
 
-// post sends a request to its shard as a message that owns its memory.
+// postToShard copies a request and sends it to its shard's mailbox.
 func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	c.unlockShard()
 	id, content := f.id, append([]byte(nil), f.content...)
 	generation, request, _ := readUvarint(content, true)
 	var own wire.Request
 	if err := wire.ParseRequest(request, c.net.env.Table, &own); err != nil {
-		panic("peer: a request changed while it was copied") // it was parsed before
+		panic("peer: a request changed while it was copied") // the same bytes were parsed successfully before
 	}
 	out := &reply.Writer{Proto: own.Proto}
 	run := own.ToEngine(out, c.now)
@@ -315,7 +318,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 		b.posted++
 		run.Admit = b.withinWindow
 	}
-	run.Done = func() { // while the shard runs
+	run.Done = func() { // runs with the shard's mailbox lock held
 		deferred := run.Refused && !b.withinWindow()
 		if b.count(len(out.Buf)); run.Refused && !deferred {
 			c.barrier.raise(h.Index, generation)
@@ -324,7 +327,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 			if b != nil {
 				b.posted--
 			}
-			c.conn.W.After = out.After // and not all that the node has done, as else for what is posted
+			c.conn.W.After = out.After // wait for this reply's position only; Post defaults to the end of the log
 			switch {
 			case deferred:
 				c.writeFrame(kindDeferred, id, content)
@@ -338,7 +341,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	h.Send(shard.Func(func(e *engine.Engine) { c.runPosted(e, &run, generation, h.Index) }))
 }
 
-// handle runs a posted request. It is called by its shard.
+// runPosted runs a request that was sent by postToShard. It is called on the shard.
 func (c *inboundConn) runPosted(e *engine.Engine, run *engine.Request, generation uint64, index int) {
 	if c.barrier.blocks(index, generation) || c.net.Fenced() || run.Admit != nil && !run.Admit() {
 		run.Refused = true
@@ -348,7 +351,7 @@ func (c *inboundConn) runPosted(e *engine.Engine, run *engine.Request, generatio
 	e.HandleMessage(run)
 }
 
-// order carries out an order of a saga. An answer that is known at once goes back on this
+// handleSagaRequest executes a saga request. If the response is available immediately, it is sent back on this
 // connection.
 func (c *inboundConn) handleSagaRequest(content []byte) error {
 	o, err := c.sagaRequests.Parse(content, c.net.env.Table)
@@ -359,7 +362,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 		return errFrame
 	}
 	if o.Now = c.now; o.Kind == engine.RequestRun {
-		c.net.checkCommand(0) // makes room
+		c.net.checkCommand(0) // called only to evict keys if memory is short
 	}
 	if a := c.net.sagas.HandleRequest(o); a != nil {
 		out, start := beginFrame(c.conn.W.Buf, kindSagaResponse, 0)
@@ -370,7 +373,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	return nil
 }
 
-// leave is for waiters and watches of the peer's clients that are over.
+// handleKeyRemoval removes a waiter or a watch that one of the peer's clients no longer needs.
 func (c *inboundConn) handleKeyRemoval(f *frame) error {
 	l, err := parseKeyRemoval(f.content, c.net.env.Slots)
 	if err != nil {
@@ -380,7 +383,7 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 	return nil
 }
 
-// Closed implements netloop.Session.
+// Closed implements eventloop.Session.
 func (c *inboundConn) Closed() {
 	c.unlockShard()
 	c.large.Release()

@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Tally asks another node for its tally. The asker gets the answer for ReadTally, which is never Refused. It is false if
-// nothing was sent, as the loop has no stream of its own.
+// RequestKeyCounts asks another node for its key counts. The handler receives a reply for ParseKeyCounts; the request
+// is never refused. It returns false, and sends nothing, if the loop has no connection of its own to the node or the
+// peer is too slow.
 func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, ticket uint64) bool {
 	s := l.conns[to]
 	if s == nil || s.loop != l || s.full() {
@@ -21,7 +22,8 @@ func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, 
 	return true
 }
 
-// tally answers with the directory's epoch and the tally, or with nothing if that cannot be read just now.
+// handleKeyCounts replies with the topology epoch and the node's key counts. The reply is empty if the counts cannot be
+// read right now.
 func (c *inboundConn) handleKeyCounts(f *frame) {
 	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
 	epoch := c.net.env.Topology.Load().Epoch
@@ -38,7 +40,7 @@ func (c *inboundConn) handleKeyCounts(f *frame) {
 	c.endFrame(start)
 }
 
-// ReadTally reads an answer to Tally; ok is false if the node could not tell.
+// ParseKeyCounts decodes a reply to RequestKeyCounts. ok is false if the node could not provide its counts.
 func ParseKeyCounts(b []byte) (v engine.KeyCounts, epoch uint64, ok bool) {
 	next := func() (n uint64) {
 		size := 0

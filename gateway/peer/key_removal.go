@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// leaving names a saga's waiter, or a watch, that a shard is to remove from a key.
+// keyRemoval identifies a blocked saga or a watch that a shard must remove from a key.
 type keyRemoval struct {
 	shard, db int
-	saga      engine.SagaID // of a waiter
+	saga      engine.SagaID // set when removing a waiter
 	key       []byte
 }
 
@@ -25,7 +25,7 @@ func (r *keyRemoval) append(dst []byte) []byte {
 	return append(dst, r.key...)
 }
 
-// parseLeaving copies the key.
+// parseKeyRemoval decodes and validates a keyRemoval. The result does not alias b.
 func parseKeyRemoval(b []byte, slots *topology.Slots) (*keyRemoval, error) {
 	index, b, ok := readUvarint(b, true)
 	if !ok || index >= uint64(slots.Shards()) || len(b) == 0 || b[0] >= keyspace.Databases {
@@ -54,17 +54,18 @@ func (r *keyRemoval) apply(k frameKind) shard.Func {
 	}
 }
 
-// Order implements coordinator.Peers.
+// SendRequest implements coordinator.Peers.
 func (n *Network) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	return n.send(to, uint64(o.Saga)>>sagaNodeBits, kindSagaRequest, wire.AppendSagaRequest(nil, o))
 }
 
-// Answer implements coordinator.Peers.
+// SendResponse implements coordinator.Peers.
 func (n *Network) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
 	return n.send(to, uint64(a.Saga)>>sagaNodeBits, kindSagaResponse, wire.AppendSagaResponse(nil, a))
 }
 
-// sagaSpread is how many low bits of a saga's identity are its node's. The others spread sagas over loops.
+// sagaNodeBits is the number of low bits in a saga ID that identify its node. The remaining bits spread sagas across
+// connections.
 const sagaNodeBits = 10
 
 // RemoveWaiter implements coordinator.Peers.

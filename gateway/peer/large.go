@@ -7,13 +7,14 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// largeFrame reads a large frame into an extent, so that shards can take over its large words.
+// largeFrame reads a large frame into an extent, so that a shard can adopt a large argument without copying it.
 type largeFrame struct {
 	eventloop.LargeRead
-	extent *data.Extent // of the frame that is being handled
+	extent *data.Extent // holds the frame that is being handled
 }
 
-// lift starts to read a large frame, if rest, the unfinished frame that the input ends with, is one.
+// start begins reading into an extent if rest, the incomplete frame at the end of the input, is large enough. It
+// returns the number of bytes consumed.
 func (l *largeFrame) start(c *eventloop.Conn, rest []byte, limit int) (consumed int) {
 	if len(rest) < lengthBytes {
 		return 0
@@ -26,7 +27,7 @@ func (l *largeFrame) start(c *eventloop.Conn, rest []byte, limit int) (consumed 
 	return len(rest)
 }
 
-// take gives f the large frame, if it has arrived completely.
+// deliver calls f with the large frame if it has arrived completely.
 func (l *largeFrame) deliver(c *eventloop.Conn, f func(*frame) error) error {
 	if !l.Complete(c) {
 		return nil
@@ -46,8 +47,8 @@ func (l *largeFrame) release() {
 	l.extent = nil
 }
 
-// offer lets a shard take over a word that makes up most of the frame. Smaller words are copied, because a value keeps
-// its whole extent alive while only its own length counts toward maxmemory.
+// offer lets a shard adopt an argument that makes up most of the frame. Smaller arguments are copied, because a value
+// keeps its whole extent alive while only its own length counts toward maxmemory.
 func (l *largeFrame) offer(args [][]byte) {
 	if l.extent == nil {
 		return

@@ -13,6 +13,6 @@ func TestOnlyArgsThatFillTheFrameAreOffered(t *testing.T) {
 	room := l.extent.Bytes()
 	small, large := room[:data.MinExtentSize], room[data.MinExtentSize:]
 	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {
-		t.Errorf("offered: the small word %v, the large word %v", data.Offered(small), data.Offered(large))
+		t.Errorf("offered: small argument %v, large argument %v", data.Offered(small), data.Offered(large))
 	}
 }

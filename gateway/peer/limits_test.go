@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// flood forwards a request again and again to a peer that does not answer, from turns
-// of so many, until it is refused; most is when to give up.
+// flood forwards r repeatedly, in iterations of perIteration requests, until Forward fails or limit requests have been
+// sent.
 func flood(n *node, a *recorder, r *wire.Request, seq, limit int) (sent int, refused bool) {
 	for !refused && sent < limit {
 		n.onLoop(func() {
@@ -23,12 +23,12 @@ func flood(n *node, a *recorder, r *wire.Request, seq, limit int) (sent int, ref
 	return sent, refused
 }
 
-// So many requests may be under way, and no more.
+// At most maxInFlight requests may be in flight.
 func TestTooManyRequests(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withFakePeer(t, options{portable: portable})
 		a := newRecorder(t)
-		go func() { // the puppet reads, and does not answer
+		go func() { // the fake peer reads but never replies
 			for {
 				if _, err := readFrame(r.Conn); err != nil {
 					return
@@ -37,7 +37,7 @@ func TestTooManyRequests(t *testing.T) {
 		}()
 		sent, refused := flood(n, a, n.request(5, "GET", key(1, 1)), 1000, 2*maxInFlight)
 		if !refused || sent != maxInFlight {
-			t.Errorf("%d requests are under way", sent)
+			t.Errorf("%d requests are in flight", sent)
 		}
 		r.Close()
 		for range sent {
@@ -48,25 +48,25 @@ func TestTooManyRequests(t *testing.T) {
 	})
 }
 
-// A peer that reads nothing is not left to fill this node's memory.
+// Requests for a peer that does not read cannot exhaust this node's memory.
 func TestTooManyBytes(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, _, _ := withFakePeer(t, options{portable: portable})
 		const (
 			value = 64 << 10
-			// sockets is more than the system's buffers of a connection hold.
+			// sockets is an upper bound for the kernel's socket buffers.
 			sockets = 16 << 20
 			limit   = softUnsentLimit + sockets
 		)
 		set := n.request(5, "SET", key(1, 1), strings.Repeat("x", value))
 		sent, refused := flood(n, newRecorder(t), set, 10, 4*limit/value)
 		if !refused || sent < softUnsentLimit/value || sent*value > limit {
-			t.Errorf("%d bytes wait", sent*value)
+			t.Errorf("%d bytes were queued", sent*value)
 		}
 	})
 }
 
-// Nor by what other goroutines post to the stream, which its loop takes at once.
+// Messages that other goroutines post are bounded too, even though the loop dequeues them immediately.
 func TestTooManyMessages(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, _, _ := withFakePeer(t, options{portable: portable})
@@ -76,7 +76,7 @@ func TestTooManyMessages(t *testing.T) {
 			n.onLoop(func() {})
 		}
 		if sent < maxPosted-len(message) || sent > maxPosted+sockets {
-			t.Errorf("%d bytes wait", sent)
+			t.Errorf("%d bytes were queued", sent)
 		}
 	})
 }

@@ -2,16 +2,16 @@ package peer
 
 import "github.com/troupedb/troupe/actors/topology"
 
-// Link is one stream, as CLUSTER LINKS shows it.
+// Link describes one peer connection, for CLUSTER LINKS.
 type Link struct {
 	Peer    topology.MemberNumber
-	Inbound bool  // the peer has opened it
-	Up      bool  // false: it is being dialled
+	Inbound bool  // the peer opened the connection
+	Up      bool  // false while the peer is being dialed
 	Since   int64 // Unix milliseconds
-	Unsent  int   // bytes
+	Unsent  int   // in bytes
 }
 
-// Links returns the streams of this node, in the order of peers.
+// Links returns this node's outbound peer connections, sorted by peer.
 func (n *Network) Links() (links []Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

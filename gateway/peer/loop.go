@@ -8,43 +8,44 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// Asker gets the outcome of a request. Its methods are called on the loop that has forwarded the request,
-// with the ticket that it gave. Bytes are valid during the call.
+// ReplyHandler receives the outcome of a forwarded request. Its methods are called on the loop that forwarded the
+// request, with the ticket that was passed along with it. Byte slices are only valid during the call.
 type ReplyHandler interface {
-	// Replied: the command has run.
+	// Replied delivers the reply of a command that has run.
 	Replied(ticket uint64, reply []byte)
-	// Refused: the command has not run, as its shard is not on that node. request is what was sent, for
-	// wire.ParseRequest. After a refusal, the loop's later requests of the same turn to that shard are
+	// Refused means that the command has not run, because its shard is not on that node. request is the encoded
+	// request, which wire.ParseRequest can parse. Later requests that the loop has already sent to that shard are
 	// refused too.
 	Refused(ticket uint64, request []byte)
 	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies. No
 	// later request of the burst runs on that node either. request is as in Refused.
 	Deferred(ticket uint64, request []byte)
-	// Unknown: the stream has broken, and the command may have run or not. request is what was sent, as in Refused, or nil.
+	// Unknown means that the connection broke, and the command may or may not have run. request is as in Refused if the
+	// command is safe to retry, and nil otherwise.
 	Unknown(ticket uint64, request []byte)
 }
 
-// Loop is the streams of one event loop. It belongs to the loop's goroutine.
+// Loop holds the peer connections of one event loop. It must only be used on that loop.
 type Loop struct {
 	net   *Network
 	conns map[topology.MemberNumber]*outboundConn
-	dirty []*outboundConn // those with frames to be sent
-	// dirtyOld is dirty's memory of the last turn, for the next one.
+	dirty []*outboundConn // connections with frames to send
+	// dirtySpare is the previous iteration's dirty slice, kept for reuse.
 	dirtySpare []*outboundConn
 	emitters   []Emitter
-	pins       map[*outboundConn]*generationPin // of requests over streams of other loops
+	pins       map[*outboundConn]*generationPin // for requests in flight on other loops' connections
 
-	lane   uint64 // of its messages, 0: it has none of its own
+	lane   uint64 // the lane of this loop's messages; 0 if it uses the shared lane
 	routes map[topology.MemberNumber]*messageRoute
 
-	response engine.SagaResponse // memory for the answers that arrive
-	runner   *saga.Runner        // runs calls of other nodes, nil: there was none yet
+	response engine.SagaResponse // reused to decode incoming saga responses
+	runner   *saga.Runner        // runs calls from other nodes; created on first use
 }
 
-// Emitter has output to send at the end of a turn.
+// Emitter is an object with output to send at the end of an iteration.
 type Emitter interface{ Emit() }
 
-// NewLoop returns the streams of a new event loop, or of a connection that has a goroutine of its own.
+// NewLoop returns the Loop for a new event loop. With the portable driver, each connection has its own.
 func (n *Network) NewLoop() *Loop {
 	l := newLoop(n)
 	if lane := n.messages.loops.Add(1); lane < 1<<laneBits {
@@ -53,8 +54,8 @@ func (n *Network) NewLoop() *Loop {
 	return l
 }
 
-// stream returns the loop's stream to a peer, nil if there is none. Loops of single connections share all
-// streams.
+// connTo returns the loop's connection to a peer, or nil if there is none. With the portable driver, all loops share
+// the node's connections.
 func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
 	if s := l.conns[to]; s != nil {
 		return s
@@ -65,14 +66,14 @@ func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
 	return nil
 }
 
-// Forward sends a request to the node that has its shard. conn is the connection that waits for the reply.
-// It is false if nothing was sent, as there is no stream or the peer is too slow.
+// Forward sends a request to the node that owns its shard. conn is the client connection that is waiting for the reply.
+// Forward returns false, and sends nothing, if the peer is not connected or is too slow.
 func (l *Loop) Forward(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
-// Call is Forward for a command on several keys that are all on that node. The node also refuses it if it
-// cannot run it at once.
+// Call is like Forward, for a multi-key command whose keys are all on the given node. The node also refuses the command
+// if it cannot run it immediately.
 func (l *Loop) Call(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	return l.sendRequest(kindCall, to, r, conn, handler, ticket)
 }
@@ -93,7 +94,7 @@ func (l *Loop) sendRequest(k frameKind, to topology.MemberNumber, r *wire.Reques
 	return true
 }
 
-// leave posts a request to the loop of its stream.
+// postRequest posts a request to the loop that owns the connection.
 func (l *Loop) postRequest(s *outboundConn, request postedFrame, handler crossLoopHandler) bool {
 	if s.congested() {
 		return false
@@ -116,9 +117,9 @@ func (l *Loop) postRequest(s *outboundConn, request postedFrame, handler crossLo
 	return true
 }
 
-// pin is the generation of the requests that a loop of a single connection has in flight on a stream of
-// another loop. The stream learns of a refusal before the connection does. Requests that the connection
-// sends in between must have the old generation, or they would overtake the refused one.
+// generationPin fixes the generation that a loop uses while it has requests in flight on another loop's connection. The
+// connection learns of a refusal before the sending loop does. Requests sent in between must carry the old generation,
+// or they would overtake the refused one.
 type generationPin struct {
 	loop       *Loop
 	conn       *outboundConn
@@ -126,14 +127,15 @@ type generationPin struct {
 	inFlight   int
 }
 
-// foreign is an asker on another loop than its stream's.
+// crossLoopHandler wraps a ReplyHandler that runs on a different loop than the peer connection. It copies each outcome
+// and posts it to the handler's loop.
 type crossLoopHandler struct {
 	conn    *eventloop.Conn
 	handler ReplyHandler
-	pin     *generationPin // nil: none
+	pin     *generationPin // may be nil
 }
 
-// landed notes, on the asker's loop, that a request is not in flight any more.
+// unpin records that a request is no longer in flight. It runs on the handler's loop.
 func (h crossLoopHandler) unpin() {
 	if p := h.pin; p != nil {
 		if p.inFlight--; p.inFlight == 0 {
@@ -142,7 +144,7 @@ func (h crossLoopHandler) unpin() {
 	}
 }
 
-// tell calls the asker on its own loop.
+// post runs callback on the handler's loop.
 func (h crossLoopHandler) post(callback func()) {
 	h.conn.Post(func() {
 		h.unpin()
@@ -174,12 +176,12 @@ func newLoop(n *Network) *Loop {
 	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{}, routes: map[topology.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
 }
 
-// EmitLater makes the loop call e at the end of this turn.
+// EmitLater schedules a call to e.Emit at the end of this iteration.
 func (l *Loop) EmitLater(e Emitter) { l.emitters = append(l.emitters, e) }
 
-// Emit calls those who have asked for it by EmitLater, and tells whether Turn has something to send.
+// Emit calls the emitters scheduled by EmitLater, and reports whether EndIteration has frames to send.
 func (l *Loop) Emit() (sends bool) {
-	for i := 0; i < len(l.emitters); i++ { // which may add to it
+	for i := 0; i < len(l.emitters); i++ { // Emit may append to the list
 		l.emitters[i].Emit()
 	}
 	clear(l.emitters)
@@ -187,12 +189,12 @@ func (l *Loop) Emit() (sends bool) {
 	return len(l.dirty) > 0
 }
 
-// Turn sends what was written to the loop's streams. It must be called at the end of each turn.
+// EndIteration sends the frames queued on the loop's connections. It must be called at the end of each iteration.
 func (l *Loop) EndIteration() {
 	for {
 		l.Emit()
 		l.flushDirty()
-		if len(l.emitters) == 0 { // else a stream has broken, and its askers have output
+		if len(l.emitters) == 0 { // otherwise a connection broke and its handlers have produced output
 			return
 		}
 	}
@@ -205,7 +207,7 @@ func (l *Loop) flushDirty() {
 		s.dirty = false
 		if s.flush() {
 			s.compact()
-			s.markDirty() // there will be a turn when its socket takes more
+			s.markDirty() // another iteration runs when the socket becomes writable
 		}
 	}
 	clear(list)

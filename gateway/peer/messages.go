@@ -8,12 +8,13 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// messages keeps one-way messages in order. Each loop numbers its messages to a peer and sends them on one
-// stream until that breaks. The peer drops a message that arrives after a later one, on a new stream.
+// messageState keeps one-way messages in order. Each loop numbers its messages to a peer and sends them over the same
+// connection until that breaks. The peer drops a message that arrives after a later one, which can happen after a
+// reconnect.
 type messageState struct {
-	loops    atomic.Uint64 // how many loops were made
+	loops    atomic.Uint64 // number of loops created
 	mu       sync.Mutex
-	fallback *Loop // sends for goroutines without a Loop, and for loops of single connections; guarded by mu
+	fallback *Loop // sends for goroutines without a Loop, and for the portable driver's loops; guarded by mu
 
 	receivedMu sync.Mutex
 	received   map[topology.MemberNumber]*lanes
@@ -21,8 +22,8 @@ type messageState struct {
 	onOpen func(to topology.MemberNumber)
 }
 
-// OnOpen calls f, on the stream's loop, whenever the first stream to a peer is up. It must be called before
-// streams are opened.
+// OnOpen registers f to be called whenever a peer goes from having no connection to having one. f runs on that
+// connection's loop. OnOpen must be called before any connections are opened.
 func (n *Network) OnOpen(f func(to topology.MemberNumber)) {
 	if prev := n.messages.onOpen; prev != nil {
 		n.messages.onOpen = func(to topology.MemberNumber) {
@@ -34,18 +35,18 @@ func (n *Network) OnOpen(f func(to topology.MemberNumber)) {
 	n.messages.onOpen = f
 }
 
-// laneBits is the size of the lane in a message's identity. A lane is a loop whose messages are numbered;
-// lane 0 is that of messages.others.
+// laneBits is the number of bits in a message ID that hold the lane. A lane is the message sequence of one loop; lane 0
+// belongs to messageState.fallback.
 const laneBits = 10
 
-// way is the stream for a loop's messages to one peer.
+// messageRoute is the connection that a loop uses for its messages to one peer.
 type messageRoute struct {
 	conn *outboundConn
-	last uint64 // number of the last message
+	last uint64 // sequence number of the last message
 }
 
-// Tell sends a message, which may be lost. The messages of one loop arrive in order and, on the loop's own
-// stream, after the requests that it has forwarded before.
+// Send sends a one-way message, and returns false if it could not be queued. Delivery is not guaranteed. Messages from
+// one loop arrive in order and, on the loop's own connection, after the requests that it forwarded earlier.
 func (l *Loop) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	if l.net.shared || l.lane == 0 {
 		return l.net.Send(to, t, content)
@@ -53,12 +54,12 @@ func (l *Loop) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	return l.sendMessage(to, t, content, nil)
 }
 
-// Tell is Loop.Tell for goroutines without a Loop. Their messages arrive in order.
+// Send is like Loop.Send, for goroutines without a Loop. Messages sent this way arrive in order.
 func (n *Network) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	return n.SendParts(to, t, content, nil)
 }
 
-// TellOf is Tell for a message in two parts.
+// SendParts is like Send, for a message that is the concatenation of head and rest.
 func (n *Network) SendParts(to topology.MemberNumber, t Topic, head, rest []byte) bool {
 	n.messages.mu.Lock()
 	defer n.messages.mu.Unlock()
@@ -95,14 +96,14 @@ func (l *Loop) sendMessage(to topology.MemberNumber, t Topic, head, rest []byte)
 	return true
 }
 
-// ended tells whether the stream has broken. It may be called from any goroutine.
+// isClosed reports whether the connection has closed. It may be called from any goroutine.
 func (c *outboundConn) isClosed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.postsClosed
 }
 
-// lanes are the numbers of the last messages from one process of a peer.
+// lanes holds the sequence number of the last message in each lane from one incarnation of a peer.
 type lanes struct {
 	incarnation uint64
 	lane        [1 << laneBits]struct {
@@ -111,7 +112,7 @@ type lanes struct {
 	}
 }
 
-// lanesOf returns the lanes of a peer's process for a stream that it has opened.
+// lanesOf returns the lanes of the incarnation that sent h.
 func (n *Network) lanesOf(h *hello) *lanes {
 	n.messages.receivedMu.Lock()
 	defer n.messages.receivedMu.Unlock()
@@ -123,7 +124,7 @@ func (n *Network) lanesOf(h *hello) *lanes {
 	return prev
 }
 
-// told handles a message, unless a later one of its lane has arrived before.
+// handleMessage dispatches a message, unless a later one in the same lane has already arrived.
 func (c *inboundConn) handleMessage(f *frame) error {
 	l := &c.lanes.lane[f.id&(1<<laneBits-1)]
 	l.mu.Lock()

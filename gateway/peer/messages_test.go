@@ -8,8 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// What a stream that has broken delivers late is dropped; each loop, and each process,
-// counts by itself.
+// Messages that a broken connection delivers late are dropped. Each loop and each incarnation has its own sequence.
 func TestLateMessagesAreDropped(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
@@ -36,12 +35,12 @@ func TestLateMessagesAreDropped(t *testing.T) {
 		}
 	}
 	if want := []string{"a", "c", "other", "d", "new"}; !slices.Equal(got, want) {
-		t.Errorf("heard %q, want %q", got, want)
+		t.Errorf("got %q, want %q", got, want)
 	}
 	if err := say(now, 1, 9, "bad"); !errors.Is(err, errFrame) {
-		t.Errorf("a bad message: %v", err)
+		t.Errorf("malformed message: got %v, want errFrame", err)
 	}
 	if now.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil || now.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
-		t.Error("messages without a topic, or with an unknown one, are taken")
+		t.Error("a message with a missing or unknown topic was accepted")
 	}
 }

@@ -21,54 +21,58 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Sagas are this node's coordinators and participants.
+// Sagas is the interface to this node's saga coordinators and participants.
 type Sagas interface {
-	// Order carries out an order, of which nothing is kept. The answer is nil if it comes
-	// later, or if there is none.
+	// HandleRequest executes a saga request without retaining it. It returns nil if there is no response, or if the
+	// response will be sent later.
 	HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
-	// TakeOn is called on the event loop that has these streams. The answer is valid
-	// during the call.
+	// HandleResponse delivers a saga response. It is called on the event loop that received it, and the response is
+	// only valid during the call.
 	HandleResponseOn(loop any, a *engine.SagaResponse)
 }
 
-// Options make a Net.
+// Options configures a Network.
 type Options struct {
 	Env   *saga.Env
 	Sagas Sagas
-	// LoopOf returns the Loop of what a netloop connection calls its worker.
+	// LoopOf returns the Loop that belongs to an event loop's worker.
 	LoopOf func(worker any) *Loop
-	// Gate tells why a command with these flags must not run here now, "" if it may.
+	// CheckCommand returns the error for a command with the given flags if it must not run on this node right now, and
+	// "" otherwise.
 	CheckCommand func(command.Flag) reply.Error
-	// User returns the user of a call, nil if this node has none of that name.
+	// User returns the ACL user with the given name, or nil if there is none.
 	User func(name string) *acl.User
-	// Ready tells whether this node has the script of a call. If not, it fetches the script for the next call.
+	// HasScript reports whether this node has the script that a call needs. If not, it fetches the script for later
+	// calls.
 	HasScript func(cmd *command.Info, args [][]byte) bool
-	// Called appends to dst what the node of a script's client is to know of the script's calls. nil: nothing.
+	// EncodeScriptCalls appends to dst a message that reports the commands called by a script to the client's node. If
+	// it is nil, they are not reported.
 	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
-	// Riders may be nil.
+	// Piggybacker may be nil.
 	Piggybacker Piggybacker
-	// Fenced tells that the node may not serve its shards just now.
+	// Fenced reports whether the node has lost its lease and must not serve its shards.
 	Fenced func() bool
-	// Recovered is told of a panic that one connection has survived.
+	// OnPanic is called with the value of a panic that was recovered while serving a connection.
 	OnPanic func(p any)
 	// Secret authenticates every connection, with or without TLS.
 	Secret auth.Secret
-	// Client and Server are the two sides of mutual TLS, nil: streams are plain.
+	// ClientTLS and ServerTLS configure the two sides of mutual TLS. If they are nil, connections are not encrypted.
 	ClientTLS func(host string) *tls.Config
 	ServerTLS *tls.Config
 	Logger    *slog.Logger
-	// Log gets a link that a peer has opened for its log, and owns it. It must not block. nil: there are none.
+	// AcceptReplication takes ownership of a replication link that a peer has opened. It must not block. If it is nil,
+	// such links are refused.
 	AcceptReplication func(from *topology.Member, c net.Conn)
 }
 
-// Net is a node's streams to all its peers.
+// Network manages a node's connections to all its peers.
 type Network struct {
 	Options
 	env      *saga.Env
 	sagas    Sagas
-	steps    []bool // by command: it can be a step of an order
+	steps    []bool // by command ID: whether the command may be a saga step
 	driver   eventloop.Driver
-	shared   bool // loops of single connections share the streams of all
+	shared   bool // all loops share all connections (portable driver)
 	refusals refusalLog
 	served   atomic.Uint64
 
@@ -82,12 +86,12 @@ type Network struct {
 
 	reachability
 
-	listeners map[Topic]Listener // set before streams are opened
+	listeners map[Topic]Listener // set before any connections are opened
 	queries   queryTable
 	messages  messageState
 }
 
-// New returns a Net without streams.
+// New returns a Network with no connections.
 func New(o Options) *Network {
 	n := &Network{
 		Options: o, env: o.Env, sagas: o.Sagas,
@@ -100,22 +104,22 @@ func New(o Options) *Network {
 	return n
 }
 
-// Attach gives the net the driver whose loops its streams belong to, before Update.
+// Attach sets the driver whose loops serve the connections. It must be called before Update.
 func (n *Network) Attach(d eventloop.Driver) {
 	n.driver = d
 	n.shared = len(d.Workers()) == 0
 }
 
-// Stop ends all dialling. Then the driver ends the streams, and Wait waits for the remaining goroutines.
+// Stop stops dialing and accepting. The caller must then close the driver, which closes the connections, and call Wait.
 func (n *Network) Stop() { n.cancel() }
 
-// Wait waits for the goroutines that Stop has ended.
+// Wait waits for the Network's goroutines to exit after Stop.
 func (n *Network) Wait() { n.wg.Wait() }
 
-// Reachable tells whether there is a stream to the node.
+// Reachable reports whether there is an open connection to the given node.
 func (n *Network) Reachable(to topology.MemberNumber) bool { return n.pickConn(to, 0) != nil }
 
-// Refused returns how many connections and frames were refused.
+// Refused returns the number of connections and frames that have been refused.
 func (n *Network) Refused() uint64 { return n.refusals.count.Load() }
 
 func (n *Network) reportPanic(p any) { n.OnPanic(p) }
@@ -124,12 +128,12 @@ func (n *Network) checkCommand(flags command.Flag) reply.Error { return n.CheckC
 
 func (n *Network) refuse(remote string, reason error) {
 	if errors.Is(reason, errNotMember) {
-		return // it is dialled again
+		return // expected during startup; the peer redials
 	}
 	n.refusals.add(remote, reason)
 }
 
-// any returns one of the streams to a peer, nil if there is none.
+// pickConn returns one of the connections to a peer, selected by spread, or nil if there is none.
 func (n *Network) pickConn(to topology.MemberNumber, spread uint64) *outboundConn {
 	list := n.conns[to].Load()
 	if list == nil || len(*list) == 0 {
@@ -138,8 +142,8 @@ func (n *Network) pickConn(to topology.MemberNumber, spread uint64) *outboundCon
 	return (*list)[spread%uint64(len(*list))]
 }
 
-// opened adds a stream to the list, broken removes one. opened is false if the peer was dropped meanwhile: then ctx
-// has ended, under n.mu.
+// addConn registers a new connection. It returns false if the peer has been dropped in the meantime, which Update
+// signals by cancelling ctx under n.mu.
 func (n *Network) addConn(ctx context.Context, s *outboundConn) bool {
 	n.mu.Lock()
 	if ctx.Err() != nil {
@@ -176,14 +180,14 @@ func (n *Network) removeConn(s *outboundConn) {
 	n.queries.failAll(s)
 }
 
-// Update dials peers that are new in the directory or have a new process, and drops those that have left or are
-// down. It must be called after each change of the directory.
+// Update dials the peers that are new or have a new incarnation, and disconnects from those that have left or are down.
+// It must be called after every topology change.
 func (n *Network) Update(d *topology.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for number, prev := range n.dialers {
 		switch m := d.Member(number); {
-		case m == nil: // it has handed everything over, and answers what was asked before
+		case m == nil: // it has left cleanly and still answers in-flight requests
 			prev.drain()
 			delete(n.dialers, number)
 		case m.State == topology.Down || m.Incarnation != prev.member.Incarnation:
@@ -197,14 +201,14 @@ func (n *Network) Update(d *topology.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Number != d.Self && m.State != topology.Down && n.dialers[m.Number] == nil {
-			n.unreachableSince[m.Number].Store(new(time.Now())) // the time for which it was down does not count
+			n.unreachableSince[m.Number].Store(new(time.Now())) // do not count the time that it was down
 			n.dialers[m.Number] = n.dial(*m)
 		}
 	}
 }
 
-// Suspect says whether a peer is suspected to be down. If so, its streams are closed, which ends all requests to it,
-// and dialled again.
+// Suspect records whether a peer is suspected to be down. Suspecting a peer aborts its connections, which fails all
+// requests to it. The connections are then redialed.
 func (n *Network) Suspect(number topology.MemberNumber, suspected bool) {
 	n.suspected[number].Store(suspected)
 	if suspected {
@@ -212,7 +216,8 @@ func (n *Network) Suspect(number topology.MemberNumber, suspected bool) {
 	}
 }
 
-// sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
+// abortConns resets all connections to a peer. Undelivered requests must be discarded, because they could otherwise
+// arrive after clients have written newer values.
 func (n *Network) abortConns(number topology.MemberNumber) {
 	if list := n.conns[number].Load(); list != nil {
 		for _, s := range *list {
@@ -221,7 +226,7 @@ func (n *Network) abortConns(number topology.MemberNumber) {
 	}
 }
 
-// dialled is a peer that this node keeps streams to.
+// peerDialer controls the goroutines that keep connections open to one peer.
 type peerDialer struct {
 	member topology.Member
 	cancel context.CancelFunc
@@ -233,7 +238,7 @@ func (d *peerDialer) stop() {
 	d.net.abortConns(d.member.Number)
 }
 
-// retire is stop for a peer that has left the cluster: its streams end when no request is in flight.
+// drain is like stop, for a peer that has left the cluster. Its connections close once no requests are in flight.
 func (d *peerDialer) drain() {
 	d.cancel()
 	if list := d.net.conns[d.member.Number].Load(); list != nil {
@@ -243,7 +248,8 @@ func (d *peerDialer) drain() {
 	}
 }
 
-// Waiting times between two attempts to dial. A stream that has ended within shortLife counts as a failed attempt.
+// Bounds of the backoff between dial attempts. A connection that closes within minStableLifetime counts as a failed
+// attempt.
 const (
 	minRedialDelay    = 20 * time.Millisecond
 	maxRedialDelay    = time.Second
@@ -263,7 +269,7 @@ func (n *Network) dial(m topology.Member) *peerDialer {
 	return d
 }
 
-// keep keeps one stream to a peer until ctx ends.
+// maintainConn keeps one connection to a peer open, redialing as needed, until ctx is done.
 func (n *Network) maintainConn(ctx context.Context, m *topology.Member, worker any) {
 	wait := minRedialDelay
 	for ctx.Err() == nil {
@@ -279,14 +285,14 @@ func (n *Network) maintainConn(ctx context.Context, m *topology.Member, worker a
 				wait = minRedialDelay
 			}
 		} else {
-			n.Logger.Debug("no stream to a peer yet", "peer", m.Name, "error", err)
+			n.Logger.Debug("cannot connect to peer yet", "peer", m.Name, "error", err)
 		}
 		sleep(ctx, wait)
 		wait = min(2*wait, maxRedialDelay)
 	}
 }
 
-// pause waits, until ctx ends at the longest.
+// sleep waits for d, or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -296,7 +302,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// open opens a stream and returns what is closed at its end.
+// openConn opens a connection and returns a channel that is closed when the connection closes.
 func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) (done chan struct{}, err error) {
 	c, err := dialAndHandshake(ctx, n, m, kindHello)
 	if err != nil {
@@ -315,7 +321,7 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 	return done, err
 }
 
-// greeted returns a connection to a member that has welcomed this node.
+// dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome.
 func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: handshakeTimeout}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
@@ -349,13 +355,13 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 	return c, nil
 }
 
-// closing is a stream that tells of its end.
+// closeNotifier wraps an outboundConn and closes done when the connection closes.
 type closeNotifier struct {
 	*outboundConn
 	done chan struct{}
 }
 
-// Closed implements netloop.Session.
+// Closed implements eventloop.Session.
 func (c closeNotifier) Closed() {
 	c.outboundConn.Closed()
 	close(c.done)

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// replace starts another process of the member number in nodes.
+// replace starts a new incarnation of the given member and stores it in nodes.
 func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.MemberNumber, o options) *topology.Topology {
 	t.Helper()
 	n := start(t, o)
@@ -23,7 +23,7 @@ func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.
 		m.Incarnation, m.PeerPort = m.Incarnation+1000, n.addr.Port
 		for i := range d.Assignments {
 			if d.Assignments[i].Primary == number {
-				d.Assignments[i].Epoch = 5 // as do asks for
+				d.Assignments[i].Epoch = 5 // the epoch that node.do uses
 			}
 		}
 	})
@@ -34,8 +34,8 @@ func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.
 	return next
 }
 
-// A peer's process ends; what it was asked has an unknown outcome. Another process of
-// it is dialled as soon as the directory tells of it, and only that one.
+// When a peer stops, its in-flight requests have an unknown outcome. Its new incarnation is dialed as soon as the
+// topology lists it.
 func TestPeerRestarts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		o := options{portable: portable}
@@ -44,13 +44,13 @@ func TestPeerRestarts(t *testing.T) {
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Fatal(o)
 		}
-		// The key's shard is busy, so that the request stays there.
+		// Keep the key's shard busy, so that the request stays queued.
 		h := nodes[1].node.Env.Shards[1]
 		for !h.Mailbox.TryLock() {
 			time.Sleep(time.Millisecond)
 		}
 		n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "y"))
-		await(t, "the request there", func() bool { return h.Mailbox.UserMessageCount() > 0 })
+		await(t, "the request to be queued", func() bool { return h.Mailbox.UserMessageCount() > 0 })
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); nodes[1].net.Stop(); nodes[1].driver.Close() }()
 		if o := a.next(); o.what != "unknown" {
@@ -58,27 +58,27 @@ func TestPeerRestarts(t *testing.T) {
 		}
 		<-stopped
 		h.Mailbox.Unlock()
-		await(t, "the end of the stream", func() bool { return !n.net.Reachable(2) })
+		await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		if o := n.do(2, "GET", key(1, 1)); o.what != "not sent" {
 			t.Error(o)
 		}
 		if o := n.do(3, "SET", key(2, 1), "x"); o.content != "+OK" {
-			t.Error("another peer: ", o)
+			t.Error("request to another peer: ", o)
 		}
 		d = replace(t, nodes, d, 2, o)
 		for _, n := range nodes {
 			n.awaitConnected(d)
 		}
 		if o := n.do(2, "GET", key(1, 1)); o.content != "$-1" {
-			t.Error("of the new process: ", o)
+			t.Error("request to the new incarnation: ", o)
 		}
 		if o := nodes[1].do(1, "SET", key(0, 1), "x"); o.content != "+OK" {
-			t.Error("by the new process: ", o)
+			t.Error("request from the new incarnation: ", o)
 		}
 	})
 }
 
-// Whoever is down, or no member any more, has no stream, however often that changes.
+// A peer that is down or no longer a member is disconnected, even if its state flaps.
 func TestUpdate(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, d := cluster(t, 2, options{portable: portable})
@@ -87,10 +87,10 @@ func TestUpdate(t *testing.T) {
 			d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Down })
 			n.applyTopology(d, 1)
 			up := changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
-			n.applyTopology(up, 1) // perhaps before the old stream has ended
+			n.applyTopology(up, 1) // possibly before the old connection has closed
 			d = changed(up, func(d *topology.Topology) { d.Members[1].State = topology.Down })
 			n.applyTopology(d, 1)
-			await(t, "no stream", func() bool { return !n.net.Reachable(2) })
+			await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		}
 		d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
 		n.applyTopology(d, 1)
@@ -105,14 +105,14 @@ func TestUpdate(t *testing.T) {
 			}
 		})
 		n.applyTopology(d, 1)
-		await(t, "no stream", func() bool { return !n.net.Reachable(2) })
+		await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		if links := n.net.Links(); len(links) != 0 {
-			t.Errorf("links %v", links)
+			t.Errorf("unexpected links %v", links)
 		}
 	})
 }
 
-// A suspected peer's streams end, and are dialled again.
+// The connections to a suspected peer are closed and redialed.
 func TestSuspect(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
 	a := newRecorder(t)
@@ -129,7 +129,7 @@ func TestSuspect(t *testing.T) {
 	}
 }
 
-// A peer that hangs up as soon as it has welcomed is not dialled without a rest.
+// A peer that hangs up right after its welcome is redialed with backoff.
 func TestRedialBacksOff(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
 	r.Close()
@@ -138,9 +138,9 @@ func TestRedialBacksOff(t *testing.T) {
 		p.accept().Close()
 		times++
 	}
-	// 40, 80, 160, ... milliseconds
+	// The delays are 40, 80, 160, ... milliseconds.
 	if limit := 5 + int(time.Since(began)/(100*time.Millisecond)); times > limit {
-		t.Errorf("dialled %d times in %v", times, time.Since(began))
+		t.Errorf("dialed %d times in %v", times, time.Since(began))
 	}
 	_ = n
 }
@@ -155,7 +155,7 @@ func TestSend(t *testing.T) {
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%d %s", from, content))
 			if response != nil {
-				t.Error("a message wants an answer")
+				t.Error("a one-way message has a response callback")
 			}
 			return nil
 		}
@@ -182,12 +182,12 @@ func TestSend(t *testing.T) {
 		for _, line := range got {
 			var from, w, i int
 			if _, err := fmt.Sscanf(line, "%d %d %d", &from, &w, &i); err != nil || from != 1 || i != next[w] {
-				t.Fatalf("%q, want message %d of %d: %v", line, next[w], w, err)
+				t.Fatalf("got %q, want message %d of writer %d: %v", line, next[w], w, err)
 			}
 			next[w]++
 		}
 		if nodes[0].net.Send(3, topic, nil) {
-			t.Error("told nobody")
+			t.Error("Send to an unknown node succeeded")
 		}
 	})
 }
@@ -221,21 +221,20 @@ func TestQuery(t *testing.T) {
 					t.Error(got)
 				}
 			case <-time.After(waitTimeout):
-				t.Fatal("no answer")
+				t.Fatal("timed out waiting for a response")
 			}
 		}
 		nodes[0].net.Query(3, topic, nil, func(_ []byte, ok bool) { responses <- fmt.Sprint(ok) })
 		if got := <-responses; got != "false" {
-			t.Errorf("nobody answers %s", got)
+			t.Errorf("query to an unknown node: got ok = %s", got)
 		}
 		if len(responses) > 0 {
-			t.Error("answered twice")
+			t.Error("a query completed twice")
 		}
 	})
 }
 
-// A question ends once whatever happens to its stream, and only the peer that was
-// asked can answer it.
+// A query completes exactly once whatever happens to its connection, and only the queried peer can respond to it.
 func TestQueriesCompleteOnce(t *testing.T) {
 	n, p, r, _ := withFakePeer(t, options{})
 	var ended atomic.Int64
@@ -249,11 +248,11 @@ func TestQueriesCompleteOnce(t *testing.T) {
 	other := &outboundConn{net: n.net}
 	n.net.handleQueryResponse(other, f.id, []byte("by another peer"))
 	if len(asked) > 0 {
-		t.Error("answered by somebody else")
+		t.Error("the query was completed by an unrelated response")
 	}
 	r.Close()
 	if ok := <-asked; ok {
-		t.Error("answered by nobody")
+		t.Error("the query succeeded without a response")
 	}
 	r = p.accept()
 	var asking sync.WaitGroup
@@ -266,20 +265,20 @@ func TestQueriesCompleteOnce(t *testing.T) {
 			}
 		})
 	}
-	for range 3 { // while they ask
+	for range 3 { // break the connection while queries are being sent
 		r.Close()
 		r = p.accept()
 	}
 	asking.Wait()
 	r.Close()
-	await(t, "the end of all questions", func() bool { return ended.Load() >= began.Load() })
-	time.Sleep(10 * time.Millisecond) // for one that ends twice
+	await(t, "all queries to complete", func() bool { return ended.Load() >= began.Load() })
+	time.Sleep(10 * time.Millisecond) // allow time for a duplicate completion
 	if ended.Load() != began.Load() {
-		t.Errorf("%d questions ended %d times", began.Load(), ended.Load())
+		t.Errorf("%d queries completed %d times", began.Load(), ended.Load())
 	}
 }
 
-// What was left for a stream that ended before it took it is not forgotten.
+// Frames that are still queued when a connection closes are failed instead of being dropped silently.
 func TestPostedFramesFailOnClose(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, _, _ := withFakePeer(t, options{portable: portable})
@@ -288,13 +287,14 @@ func TestPostedFramesFailOnClose(t *testing.T) {
 		s.conn.PostLoop(func() { close(held); <-end; s.conn.Close() })
 		<-held
 		a, asked := newRecorder(t), make(chan bool, 2)
-		if portable && !n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) { // else the request's loop is the stream's
-			t.Error("not taken")
+		// With epoll, the request's loop is the blocked one.
+		if portable && !n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) {
+			t.Error("the request was not accepted")
 		}
 		n.net.Query(2, 'A', nil, func(_ []byte, ok bool) { asked <- ok })
 		close(end)
 		if ok := <-asked; ok {
-			t.Error("a question was answered")
+			t.Error("the query succeeded")
 		}
 		if portable {
 			if o := a.next(); o != (outcome{7, "unknown", ""}) {
@@ -302,12 +302,12 @@ func TestPostedFramesFailOnClose(t *testing.T) {
 			}
 		}
 		if s.post(kindMessage, 0, nil) {
-			t.Error("more is taken")
+			t.Error("a closed connection accepted a frame")
 		}
 	})
 }
 
-// A question whose stream breaks just then is over once.
+// A query whose connection breaks while it is being posted completes exactly once.
 func TestQueryOverBreakingConnection(t *testing.T) {
 	n, _, _, _ := withFakePeer(t, options{})
 	s := (*n.net.conns[2].Load())[0]
@@ -324,27 +324,27 @@ func TestQueryOverBreakingConnection(t *testing.T) {
 	s.postsClosed = true
 	s.mu.Unlock()
 	<-done
-	await(t, "its end", func() bool { return ended.Load() > 0 })
-	time.Sleep(10 * time.Millisecond) // for another end
+	await(t, "the query to complete", func() bool { return ended.Load() > 0 })
+	time.Sleep(10 * time.Millisecond) // allow time for a duplicate completion
 	if got := ended.Load(); got != 1 {
-		t.Errorf("it ended %d times", got)
+		t.Errorf("the query completed %d times", got)
 	}
 }
 
-// A stream that comes when its peer has just been dropped is not kept.
+// A connection that opens just after its peer was dropped is not registered.
 func TestConnectionToDroppedPeer(t *testing.T) {
 	n := start(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.addConn(ctx, s) || n.net.Reachable(2) || n.loop.conns[2] != nil {
-		t.Error("it is kept")
+		t.Error("the connection was registered")
 	}
 }
 
-// Nothing is left of nodes that have stopped, whatever state their streams are in.
+// Stopping a node leaks no goroutines or files, whatever state its connections are in.
 func TestStopLeaksNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		for range 2 { // what is made once is there after the first time
+		for range 2 { // the first run performs one-time initialization
 			goroutines, files := runtime.NumGoroutine(), openFiles(t)
 			t.Run("nodes", func(t *testing.T) {
 				n, _, r, d := withFakePeer(t, options{portable: portable, loops: 2})
@@ -353,7 +353,7 @@ func TestStopLeaksNothing(t *testing.T) {
 				n.net.Query(2, 'A', nil, func([]byte, bool) {})
 				stranger := dial(t, n)
 				stranger.send([]byte{1})
-				// A peer that takes connections and is silent, and one that is not there.
+				// Add a peer that accepts connections but never responds, and one that is not listening.
 				l, err := net.Listen("tcp", "127.0.0.1:0")
 				if err != nil {
 					t.Fatal(err)
@@ -369,9 +369,9 @@ func TestStopLeaksNothing(t *testing.T) {
 				began := time.Now()
 				n.stop()
 				if took := time.Since(began); took > handshakeTimeout {
-					t.Errorf("it took %v", took)
+					t.Errorf("stopping took %v", took)
 				}
-				if !portable { // else the asker's own loop may have ended first
+				if !portable { // with the portable driver, the handler's loop may have stopped first
 					if o := a.next(); o.what != "unknown" {
 						t.Error(o)
 					}

@@ -14,88 +14,86 @@ import (
 )
 
 const (
-	// softStream is how many bytes may wait to be sent to a peer. While there are more, the loop forwards
-	// no requests to it.
+	// softUnsentLimit is the amount of unsent output, in bytes, above which a loop stops forwarding requests to a peer.
 	softUnsentLimit = 8 << 20
-	// maxPosted is how many bytes of frames other goroutines may have posted to a stream.
+	// maxPosted is how many bytes of frames other goroutines may have queued on a connection.
 	maxPosted = 64 << 20
 )
 
-// stream is a connection to a peer that this node has dialled. It is a
-// netloop.Session.
+// outboundConn is a connection that this node has dialed to a peer. It implements eventloop.Session.
 type outboundConn struct {
 	net  *Network
 	loop *Loop
 	to   topology.MemberNumber
 	conn *eventloop.Conn
 
-	out         []byte // frames that the connection has not been given, from sent on
+	out         []byte // encoded frames; out[sent:] has not been passed to conn yet
 	sent        int
 	gated       changelog.OutputQueue
-	watchingLog bool // the log will call when more is safe
-	midFrame    bool // out begins within a frame
+	watchingLog bool // the log will call back when the commit position advances
+	midFrame    bool // out starts in the middle of a frame
 	history     sentFrames
 
-	dirty      bool // is in loop.dirty
+	dirty      bool // the connection is in loop.dirty
 	pending    requestRing
-	generation atomic.Uint64 // of requests, see barrier
+	generation atomic.Uint64 // stamped on requests; see barrier
 	closed     bool
 	large      largeFrame
 	parts      partBuffer
 	since      int64 // Unix milliseconds
-	draining   bool  // it ends when no request is in flight
+	draining   bool  // close once no requests are in flight
 
-	// For other goroutines: asked.len() and the unsent bytes of out as of the loop's last announce, and
-	// what it has collected since.
+	// inFlight and unsentBytes are estimates for other goroutines. They hold the values from the last publishLoad, plus
+	// the frames dequeued since.
 	inFlight, unsentBytes atomic.Int64
 
 	mu             sync.Mutex
-	posted         []postedFrame // by other goroutines
-	postedBytes    int           // of posted
-	flushScheduled bool          // the loop will run takePosted
+	posted         []postedFrame // frames queued by other goroutines
+	postedBytes    int           // total size of posted
+	flushScheduled bool          // a call to writePosted is scheduled
 	postsClosed    bool
 }
 
-// message is a frame that another goroutine has posted to the stream's loop.
+// postedFrame is a frame that another goroutine has queued for the connection's loop.
 type postedFrame struct {
 	kind       frameKind
 	id         uint64
 	content    []byte
-	handler    ReplyHandler // of a request, which gets its identity on the loop
+	handler    ReplyHandler // set for a request, whose ID is assigned on the loop
 	ticket     uint64
 	generation uint64
 }
 
-// full tells whether the peer is too slow to get more requests.
+// full reports whether the peer is too far behind to accept more requests.
 func (c *outboundConn) full() bool {
 	return c.unsent() > softUnsentLimit || c.pending.len() >= maxInFlight
 }
 
-// unsent returns how many bytes wait for the socket.
+// unsent returns the number of bytes waiting to be written to the socket.
 func (c *outboundConn) unsent() int {
 	return len(c.out) - c.sent + c.gated.Len() + int(c.conn.Unsent())
 }
 
-// behind is full for other goroutines.
+// congested is like full, but may be called from any goroutine.
 func (c *outboundConn) congested() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.postedBytes+int(c.unsentBytes.Load()+c.conn.Unsent()) > softUnsentLimit || len(c.posted)+int(c.inFlight.Load()) >= maxInFlight
 }
 
-// announce updates what other goroutines know of the stream.
+// publishLoad updates the estimates that other goroutines read.
 func (c *outboundConn) publishLoad() {
 	c.inFlight.Store(int64(c.pending.len()))
 	c.unsentBytes.Store(int64(len(c.out) - c.sent + c.gated.Len()))
 }
 
-// ask begins the frame of a request or a call.
+// beginRequest registers a request or call and appends the start of its frame.
 func (c *outboundConn) beginRequest(k frameKind, handler ReplyHandler, ticket, generation uint64) (out []byte, start int) {
 	out, start = beginFrame(c.out, k, c.pending.add(handler, ticket))
 	return binary.AppendUvarint(out, generation), start
 }
 
-// markDirty makes the loop send s.out at the end of the turn.
+// markDirty schedules the connection to be flushed at the end of the iteration.
 func (c *outboundConn) markDirty() {
 	if !c.dirty {
 		c.dirty = true
@@ -103,10 +101,11 @@ func (c *outboundConn) markDirty() {
 	}
 }
 
-// send hands frames to the socket, as far as it takes them. It tells whether there
-// are more, which are not copied to the connection before it is rid of what it has: that
-// is less than netloop.SoftOutput always, else it would not read. Two nodes that do not read what the other answers because that does
-// not read what they ask would wait for ever.
+// flush writes as many frames as the socket accepts, and reports whether more remain.
+//
+// It passes output to the event loop only when the previous output has been sent, and always less than
+// eventloop.SoftOutputLimit at a time. At that limit the loop would stop reading replies, and two nodes could deadlock,
+// each waiting for the other to read.
 func (c *outboundConn) flush() (more bool) {
 	defer c.publishLoad()
 	c.releaseGated()
@@ -124,7 +123,7 @@ func (c *outboundConn) flush() (more bool) {
 	return false
 }
 
-// compact releases the memory of sent frames, in case the stream always has more to send.
+// compact frees the memory of sent frames, for connections whose output buffer never drains completely.
 func (c *outboundConn) compact() {
 	if c.sent > maxRetainedOutput && c.sent > len(c.out)/2 {
 		c.out = bulk.Append(nil, c.out[c.sent:])
@@ -132,24 +131,25 @@ func (c *outboundConn) compact() {
 	}
 }
 
-// keptOut is the largest buffer of frames that is kept between turns.
+// maxRetainedOutput is the largest output buffer that is kept between iterations.
 const maxRetainedOutput = 4 << 20
 
-// frame adds a frame, on the loop.
+// writeFrame appends a complete frame to the output. It must be called on the connection's loop.
 func (c *outboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	out, start := beginFrame(c.out, k, id)
 	c.out = append(out, content...)
 	c.endFrame(start)
 }
 
-// post posts a frame to the stream's loop, which owns content from then on. It may be called from any
-// goroutine. It is false if the stream has ended, or is crammed.
+// post queues a frame for the connection's loop, which takes ownership of content. It may be called from any goroutine,
+// and returns false if the connection is closed or its queue is full.
 func (c *outboundConn) post(k frameKind, id uint64, content []byte) bool {
 	return c.enqueue(postedFrame{kind: k, id: id, content: content})
 }
 
-// crammed tells whether too much waits for a frame of this kind to be posted. What the loop has taken counts too, or it would pile up there. Only
-// messages give way to one large frame, as a saga would fail for it. The caller holds s.mu.
+// postQueueFull reports whether too much output is waiting to accept another frame of kind k. It includes output that
+// the loop has already dequeued, which could otherwise grow without bound. Frames other than one-way messages get an
+// extra MaxFrame of allowance, so that a single large frame does not make a saga fail. The caller must hold c.mu.
 func (c *outboundConn) postQueueFull(k frameKind) bool {
 	limit := int64(maxPosted)
 	if k != kindMessage {
@@ -173,7 +173,7 @@ func (c *outboundConn) enqueue(l postedFrame) bool {
 	return true
 }
 
-// collect removes and returns what was posted.
+// dequeueAll removes and returns the posted frames.
 func (c *outboundConn) dequeueAll() []postedFrame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,7 +186,7 @@ func (c *outboundConn) dequeueAll() []postedFrame {
 
 func (c *outboundConn) writePosted() {
 	if c.closed {
-		return // Closed has handled what was posted
+		return // Closed has already handled the posted frames
 	}
 	for _, l := range c.dequeueAll() {
 		if l.handler == nil {
@@ -199,7 +199,7 @@ func (c *outboundConn) writePosted() {
 	}
 }
 
-// Data implements netloop.Session: it handles the peer's replies and answers.
+// Data implements eventloop.Session. It handles the peer's replies and responses.
 func (c *outboundConn) Data(in []byte) (consumed int) {
 	defer func() {
 		c.publishLoad()
@@ -227,7 +227,7 @@ func (c *outboundConn) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-// passed closes the connection if there is an error.
+// checkError returns true if err is nil. Otherwise it records the error and closes the connection.
 func (c *outboundConn) checkError(err error) bool {
 	if err == nil {
 		return true
@@ -237,10 +237,10 @@ func (c *outboundConn) checkError(err error) bool {
 	return false
 }
 
-// goodbye is how long a peer that has left may take for its last answers.
+// drainTimeout is how long a peer that has left the cluster gets to answer in-flight requests.
 const drainTimeout = time.Second
 
-// retire makes the stream end when no request is in flight.
+// drain closes the connection once no requests are in flight, or after drainTimeout.
 func (c *outboundConn) drain() {
 	c.draining = true
 	if !c.closeIfDrained() {
@@ -248,7 +248,7 @@ func (c *outboundConn) drain() {
 	}
 }
 
-// retired ends a stream that is retiring, if its time has come.
+// closeIfDrained closes a draining connection that has no requests in flight, and reports whether it did.
 func (c *outboundConn) closeIfDrained() bool {
 	if !c.draining || c.pending.len() > 0 {
 		return false
@@ -300,7 +300,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 	return nil
 }
 
-// answered takes an answer of a participant, on a loop.
+// handleSagaResponse decodes and delivers a participant's response. It runs on an event loop.
 func (n *Network) handleSagaResponse(content []byte, on *Loop) error {
 	a := &on.response
 	err := wire.ParseSagaResponseInto(a, content, n.env.Slots.Shards())
@@ -311,7 +311,7 @@ func (n *Network) handleSagaResponse(content []byte, on *Loop) error {
 	return err
 }
 
-// Closed implements netloop.Session.
+// Closed implements eventloop.Session.
 func (c *outboundConn) Closed() {
 	c.closed = true
 	c.large.Release()
@@ -331,8 +331,8 @@ func (c *outboundConn) Closed() {
 	for _, q := range list {
 		q.handler.Unknown(q.ticket, requests[q.id])
 	}
-	// What was not even sent is not taken back either: its client's later commands may
-	// have gone over the next stream.
+	// Even requests that were never sent cannot be retried, because their client's later commands may already have been
+	// sent over a new connection.
 	for _, l := range posted {
 		if l.handler != nil {
 			l.handler.Unknown(l.ticket, nil)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// renew makes room for the next frames, once all were sent.
+// resetOutput prepares the output buffer for reuse after all frames have been sent.
 func (c *outboundConn) resetOutput() {
 	if c.sent = 0; !c.midFrame && c.net.env.Topology.Load().ReplicationFactor > 1 {
 		c.out = c.history.retain(c.out, &c.pending)
@@ -16,8 +16,9 @@ func (c *outboundConn) resetOutput() {
 	}
 }
 
-// again returns those of the requests without a reply that can be asked again, by their identities, as they only read. A later
-// write of the same client to the same slot may have been carried out, which the read must not see.
+// retryableRequests returns the unanswered requests that are safe to retry, keyed by ID. A request is safe if it is
+// read-only and the same client has no later write to the same slot in flight. Such a write may have been executed, and
+// the retried read must not observe it.
 func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]byte {
 	if !c.midFrame && len(c.out) > 0 {
 		c.history.batches = append(c.history.batches, sentBatch{frames: c.out})
@@ -38,7 +39,7 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 		var r wire.Request
 		request, table := requests[q.id], c.net.env.Table
 		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
-			continue // it shares no key with what is in flight beside it
+			continue // a call shares no keys with the other in-flight requests
 		}
 		switch known := wire.ParseRequest(request, table, &r) == nil; {
 		case !known:
@@ -53,7 +54,8 @@ func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]
 	return requests
 }
 
-// finish ends a frame in s.out that is no client's command, and makes the loop send it.
+// endFrame completes a frame that is not a client command and schedules it for sending. The frame is held until the log
+// is committed up to its current end.
 func (c *outboundConn) endFrame(start int) {
 	c.out = finishOrSplit(c.out, start)
 	c.markDirty()
@@ -67,7 +69,7 @@ func (c *outboundConn) endFrame(start int) {
 	}
 }
 
-// letGo adds to s.out the frames that may leave by now.
+// releaseGated moves the held frames whose changes are now committed to the output buffer.
 func (c *outboundConn) releaseGated() {
 	if c.gated.Empty() {
 		return
@@ -76,7 +78,7 @@ func (c *outboundConn) releaseGated() {
 	if c.net.shared {
 		log.Flush()
 	} else {
-		log.FlushIfLocal() // the loop passes all at the end of its turn
+		log.FlushIfLocal() // the loop flushes the whole log at the end of the iteration
 	}
 	committed := log.Committed()
 	c.out = append(c.out, c.gated.Release(committed)...)

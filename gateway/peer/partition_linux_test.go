@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cut makes the system drop all packets for this end of a stream, until mend is called.
+// partition makes the kernel drop all packets for this end of the connection until heal is called.
 func (r *rawConn) partition() (heal func()) {
 	r.t.Helper()
 	sock, err := r.Conn.(*net.TCPConn).SyscallConn()
@@ -27,25 +27,27 @@ func (r *rawConn) partition() (heal func()) {
 	}
 }
 
-// A write that was given up as its peer was cut off does not arrive when the way is back. It would undo what was written since.
+// A write that was abandoned during a partition must not arrive after the partition heals, because it would overwrite
+// newer writes.
 func TestAbandonedWriteIsNotDelivered(t *testing.T) {
 	n, _, r, _ := withFakePeer(t, options{})
 	a, heal := newRecorder(t), r.partition()
 	n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "old"))
-	n.onLoop(func() {}) // the turn is over that has sent it
+	n.onLoop(func() {}) // wait for the iteration that sent it to end
 	n.net.Suspect(2, true)
 	if o := a.next(); o.what != "unknown" {
 		t.Fatal(o)
 	}
 	heal()
-	// a machine that has forgotten the stream says so only when it gets something
+	// The other side only sends a reset when it receives a packet, so enable keepalives.
 	_ = r.Conn.(*net.TCPConn).SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second})
 	if f, err := readFrame(r); err == nil {
-		t.Errorf("it has come: %q", f.content)
+		t.Errorf("the abandoned write arrived: %q", f.content)
 	}
 }
 
-// Gossip suspects nobody whom others reach. If only the way from here to a peer is cut, requests end all the same, and it is dialled again.
+// Gossip does not suspect a peer that other nodes can reach. If only the path from this node is cut, requests must
+// still fail and the peer must be redialed.
 func TestPartitionBetweenTwoNodes(t *testing.T) {
 	for name, arrives := range map[string]bool{"before the request": false, "before the reply": true} {
 		t.Run(name, func(t *testing.T) {

@@ -7,14 +7,15 @@ import (
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// A connection between nodes is shared by many clients, so the size of one request or reply must never break it. A frame
-// that exceeds MaxFrame, such as the reply to an LPOP of a huge list, is sent as consecutive kindPart frames. An empty
-// part ends the sequence.
+// A connection between nodes is shared by many clients, so the size of one request or reply must never break it. A
+// frame that exceeds MaxFrame, such as the reply to an LPOP of a huge list, is sent as consecutive kindPart frames. An
+// empty part ends the sequence.
 
-// partHead is the size of a part's header: its length, its kind and the identity 0.
+// partHeaderSize is the size of a part's header: its length, its kind and the ID 0.
 const partHeaderSize = lengthBytes + 2
 
-// seal ends the frame that begins at start and is the last in dst. It splits a frame that is larger than MaxFrame.
+// finishOrSplit completes the last frame in dst, which begins at start. It splits the frame if it is larger than
+// MaxFrame.
 func finishOrSplit(dst []byte, start int) []byte {
 	if len(dst)-start-lengthBytes > MaxFrame {
 		return splitFrame(dst, start, MaxFrame/2)
@@ -23,7 +24,7 @@ func finishOrSplit(dst []byte, start int) []byte {
 	return dst
 }
 
-// split replaces the frame that begins at start with parts that carry up to size bytes of it each.
+// splitFrame replaces the frame that begins at start with parts that each carry up to size bytes of it.
 func splitFrame(dst []byte, start, size int) []byte {
 	body := dst[start+lengthBytes:]
 	out := make([]byte, start, len(dst)+(len(body)/size+2)*partHeaderSize)
@@ -41,10 +42,10 @@ func appendPart(dst, content []byte) []byte {
 	return dst
 }
 
-// parts collects the parts of a frame.
+// partBuffer reassembles a frame from its parts.
 type partBuffer struct{ body []byte }
 
-// add takes a part. After the last one it calls handle with the whole frame.
+// add appends a part. After the last part it calls handle with the complete frame.
 func (p *partBuffer) add(part *frame, handle func(*frame) error) error {
 	if len(part.content) > 0 {
 		p.body = bulk.Append(p.body, part.content)

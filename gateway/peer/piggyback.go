@@ -6,26 +6,28 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A rider is a message on a topic that travels right before a reply or an answer, on the same stream. So the node that has
-// asked hears of what a command has caused before its client has the reply.
+// A piggybacked message is a topic message that is sent immediately before a reply or saga response on the same
+// connection. The requesting node therefore learns of a command's side effects before its client receives the reply.
 
-// Riders has messages that may travel so. Its methods are called on event loops.
+// Piggybacker supplies piggybacked messages. Its methods are called on event loops.
 type Piggybacker interface {
-	// Board tells that requests of a node are served now; false: nothing will ride. After true, Take returns the message
-	// that goes with a reply, nil if there is none, and Alight must follow.
+	// Begin is called before requests from a node are served, and returns false if there will be nothing to piggyback.
+	// If it returns true, Next is called for each reply and returns the message to send with it, or nil. End is called
+	// afterwards.
 	Begin(to topology.MemberNumber) bool
 	Next(to topology.MemberNumber) (Topic, []byte)
 	End(to topology.MemberNumber)
-	// Dropped tells that a stream has ended on which riders went to a node, and Missed one on which they may have come
-	// from it. The last of them may be lost.
+	// OutboundLost is called when a connection that carried piggybacked messages to a node has closed. InboundLost is
+	// called when a connection that may have carried them from a node has closed. In both cases the last messages may
+	// have been lost.
 	OutboundLost(to topology.MemberNumber)
 	InboundLost(from topology.MemberNumber)
 }
 
-// rides is what a stream that is served knows of riders.
+// piggybackState is the piggybacking state of an inbound connection.
 type piggybackState struct {
-	active Piggybacker // while Board has said true, else nil
-	used   bool        // the stream has had one of Riders
+	active Piggybacker // non-nil between a successful Begin and End
+	used   bool        // the connection has carried a message from the Piggybacker
 }
 
 func (p *piggybackState) begin(source Piggybacker, to topology.MemberNumber) {
@@ -41,7 +43,7 @@ func (p *piggybackState) end(to topology.MemberNumber) {
 	}
 }
 
-// insertRider inserts a rider before the frame that begins at start.
+// insertPiggyback inserts a piggybacked message before the frame that begins at start.
 func insertPiggyback(out []byte, start int, t Topic, content []byte) []byte {
 	var buf [128]byte
 	encoded, _ := beginFrame(buf[:0], kindPiggyback, 0)

@@ -5,26 +5,26 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// prefetched are requests of one turn that have arrived together. They are parsed before the first of them
-// runs, so that the memory of all their keys is prefetched together. Orders are parsed one by one: waiting
-// for memory is only a small part of their time.
+// prefetchBatch holds requests that arrived in the same read. They are all parsed before the first one runs, so that
+// the memory of their keys can be prefetched together. Saga requests are not batched, because cache misses account for
+// little of their cost.
 type prefetchBatch struct {
 	list    [shard.MaxPrefetch]parsedRequest
-	at, n   int // list[at:n] are to be run
-	used    int // how many of list must be cleared
+	at, n   int // list[at:n] has yet to run
+	used    int // number of entries in list that must be cleared
 	keys    shard.Prefetcher
-	current *parsedRequest // the frame that next has returned last, if it is in list
+	current *parsedRequest // the entry that nextFrame returned last, or nil if that frame is not in list
 }
 
-// upcoming is a frame with a request.
+// parsedRequest is a request frame that was parsed ahead of time.
 type parsedRequest struct {
 	frame      frame
-	size       int // in the input
+	size       int // encoded size of the frame
 	generation uint64
 	request    wire.Request
 }
 
-// end forgets the requests that have not run: they are parsed again from the input.
+// reset clears the batch. Requests that have not run will be parsed again from the input.
 func (b *prefetchBatch) reset() {
 	for i := range b.list[:b.used] {
 		clearArgs(&b.list[i].request)
@@ -33,7 +33,7 @@ func (b *prefetchBatch) reset() {
 	b.at, b.n, b.used, b.current = 0, 0, 0, nil
 }
 
-// next is the function next, but also parses and prefetches for the requests behind the next one.
+// nextFrame is like parseFrame, but also parses the requests that follow and prefetches their keys.
 func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error) {
 	a := &c.prefetched
 	if a.current = nil; a.at == a.n {
@@ -42,7 +42,7 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 			return f, n, err
 		}
 		if c.prefetch(in); a.n == 0 {
-			return f, n, err // it is malformed
+			return f, n, err // the request is malformed
 		}
 	}
 	a.current = &a.list[a.at]
@@ -50,7 +50,7 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 	return a.current.frame, a.current.size, nil
 }
 
-// prefetch parses the requests that in begins with, and prefetches the memory of their keys.
+// prefetch parses the requests at the start of in and prefetches the memory of their keys.
 func (c *inboundConn) prefetch(in []byte) {
 	a := &c.prefetched
 	a.at, a.n = 0, 0
@@ -74,7 +74,7 @@ func (c *inboundConn) prefetch(in []byte) {
 	a.keys.Fetch()
 }
 
-// read returns the request in the frame that next has returned last.
+// currentRequest returns the request in f, which must be the frame that nextFrame returned last.
 func (c *inboundConn) currentRequest(f *frame) (generation uint64, r *wire.Request, err error) {
 	if u := c.prefetched.current; u != nil {
 		return u.generation, &u.request, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// TestPrefetchEndsWithItsTurn: requests that were parsed together, and could not run as their
-// node had too much to send, are read again when they can.
+// TestPrefetchedRequestsAreReparsed covers requests that were parsed together but could not run because the output was
+// full. They must be parsed again later.
 func TestPrefetchedRequestsAreReparsed(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
@@ -29,7 +29,7 @@ func TestPrefetchedRequestsAreReparsed(t *testing.T) {
 		})
 		for i := range count {
 			if o := a.next(); o.what != "replied" || o.ticket != uint64(i) || !strings.HasSuffix(o.content, value) {
-				t.Fatalf("%d: %s of %d bytes for %d", i, o.what, len(o.content), o.ticket)
+				t.Fatalf("%d: %s with %d bytes for ticket %d", i, o.what, len(o.content), o.ticket)
 			}
 		}
 	})

@@ -9,24 +9,25 @@ import (
 )
 
 const (
-	// lookEvery is how often a stream looks whether the way to its peer is lost.
+	// reachabilityInterval is how often a connection checks whether its peer is still reachable.
 	reachabilityInterval = time.Second
-	// lostFor is about how long a way has been lost when a stream finds that out.
+	// detectionDelay is roughly how long a peer has been unreachable by the time a connection detects it.
 	detectionDelay = 3500 * time.Millisecond
 )
 
-// reach is what is known of the ways to peers, by their numbers.
+// reachability tracks which peers this node can reach, indexed by node number.
 type reachability struct {
 	suspected        [topology.MaxMembers + 1]atomic.Bool
-	unreachableSince [topology.MaxMembers + 1]atomic.Pointer[time.Time] // since when there is no way; nil: there is one
+	unreachableSince [topology.MaxMembers + 1]atomic.Pointer[time.Time] // nil while the peer is reachable
 }
 
-// Suspected tells whether a peer is suspected to be down.
+// Suspected reports whether a peer is suspected to be down.
 func (r *reachability) Suspected(number topology.MemberNumber) bool {
 	return r.suspected[number].Load()
 }
 
-// Unreached returns for how many milliseconds there has been no way to a peer that is not down, 0 if there is one.
+// UnreachableMillis returns how many milliseconds a peer has been unreachable, or 0 if it is reachable. It is only
+// meaningful for peers that are not down.
 func (r *reachability) UnreachableMillis(number topology.MemberNumber) int64 {
 	if since := r.unreachableSince[number].Load(); since != nil {
 		return time.Since(*since).Milliseconds()
@@ -34,13 +35,15 @@ func (r *reachability) UnreachableMillis(number topology.MemberNumber) int64 {
 	return 0
 }
 
-// lose notes that the way to a peer was lost so long ago, unless that is known. It holds until a stream is opened.
+// markUnreachable records that a peer became unreachable the given time ago, unless it is already marked. The mark is
+// cleared when a connection opens.
 func (r *reachability) markUnreachable(number topology.MemberNumber, ago time.Duration) {
 	r.unreachableSince[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
 }
 
-// watch ends all streams to a peer once one of them has lost its way, on whose loop it runs. Neither gossip nor the catalog tell of that as long as other
-// nodes reach the peer, and requests would wait until the way is back.
+// watchReachability periodically checks the connection on its loop, and aborts all connections to the peer once it has
+// become unreachable. Neither gossip nor the catalog detects such a partition while other nodes can still reach the
+// peer, so requests would otherwise hang until it heals.
 func (c *outboundConn) watchReachability() {
 	time.AfterFunc(reachabilityInterval, func() {
 		c.conn.Post(func() {

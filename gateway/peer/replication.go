@@ -9,12 +9,12 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// The links on which a node's log goes to those who keep copies of it begin as streams do. Then they belong to
-// goroutines that run no commands, so that records are taken however long a command runs.
+// A replication link starts with the same handshake as a peer connection. It is then handed to the replication package,
+// whose goroutines run no commands, so that records are received no matter how long a command runs.
 
-var errNoReplication = errors.New("this node keeps no copies")
+var errNoReplication = errors.New("replication is not enabled on this node")
 
-// DialLog opens a link for this node's log to a member.
+// DialReplica opens a replication link to a member. The caller owns the returned connection.
 func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn, error) {
 	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello)
 	if err != nil {
@@ -23,7 +23,8 @@ func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn,
 	return n.unwrapTLS(c)
 }
 
-// giveAway gives the connection to whoever keeps the copy of its node's log.
+// detachForReplication removes the connection from its event loop, sends the welcome, and passes the connection to
+// Options.AcceptReplication.
 func (s *inboundConn) detachForReplication(h *hello) error {
 	if s.net.AcceptReplication == nil {
 		s.conn.W.Buf = appendWelcome(s.conn.W.Buf, errNoReplication)
@@ -38,7 +39,7 @@ func (s *inboundConn) detachForReplication(h *hello) error {
 		return err
 	}
 	s.net.wg.Go(func() {
-		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if it cannot be set, the write fails too
+		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if this fails, so does the write
 		if _, err := c.Write(appendWelcome(nil, nil)); err != nil {
 			c.Close()
 			return

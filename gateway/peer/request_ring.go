@@ -1,11 +1,11 @@
 package peer
 
-// asked are the requests of a stream that are in flight, in the order in which they were sent. It is a
-// ring, as most answers arrive in that order.
+// requestRing holds a connection's in-flight requests in the order in which they were sent. It is a ring buffer,
+// because most replies arrive in that order.
 type requestRing struct {
-	ring  []pendingRequest // a power of two
-	first uint64           // identity of the oldest
-	next  uint64           // identity of the next
+	ring  []pendingRequest // the length is a power of two
+	first uint64           // ID of the oldest in-flight request
+	next  uint64           // ID of the next request
 }
 
 type pendingRequest struct {
@@ -13,10 +13,10 @@ type pendingRequest struct {
 	ticket  uint64
 }
 
-// firstRing is the first size of the ring.
+// initialRingSize is the initial capacity of a requestRing.
 const initialRingSize = 64
 
-// maxAsked is how many requests may be in flight on one stream.
+// maxInFlight is the maximum number of in-flight requests on one connection.
 const maxInFlight = 1 << 16
 
 func (r *requestRing) len() int { return int(r.next - r.first) }
@@ -35,7 +35,7 @@ func (r *requestRing) add(handler ReplyHandler, ticket uint64) (id uint64) {
 	return id
 }
 
-// take removes a question; false if there is none with this identity.
+// remove removes and returns the request with the given ID. It returns false if there is none.
 func (r *requestRing) remove(id uint64) (pendingRequest, bool) {
 	if id-r.first >= r.next-r.first {
 		return pendingRequest{}, false
@@ -49,13 +49,13 @@ func (r *requestRing) remove(id uint64) (pendingRequest, bool) {
 	return q, q.handler != nil
 }
 
-// open is a question without an answer.
+// unansweredRequest is a request, with its ID, that was still in flight when its connection closed.
 type unansweredRequest struct {
 	pendingRequest
 	id uint64
 }
 
-// all removes and returns all questions, the oldest first.
+// drain removes and returns all requests, oldest first.
 func (r *requestRing) drain() (left []unansweredRequest) {
 	for ; r.first != r.next; r.first++ {
 		if q := r.ring[r.first%uint64(len(r.ring))]; q.handler != nil {

@@ -6,13 +6,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAskedIsAMap holds the ring against a map and a list, whatever the order in
-// which answers come.
+// TestRequestRingMatchesModel compares the ring with a map and a list, for replies in any order.
 func TestRequestRingMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var a requestRing
-		open := map[uint64]uint64{} // tickets by identity
-		var order []uint64          // identities, the oldest first
+		open := map[uint64]uint64{} // tickets by ID
+		var order []uint64          // IDs, oldest first
 		handler := &recorder{}
 		for range rapid.IntRange(1, 400).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
@@ -20,11 +19,11 @@ func TestRequestRingMatchesModel(t *testing.T) {
 				ticket := rapid.Uint64().Draw(t, "ticket")
 				id := a.add(handler, ticket)
 				if _, known := open[id]; known {
-					t.Fatalf("identity %d is taken", id)
+					t.Fatalf("ID %d is already in use", id)
 				}
 				open[id] = ticket
 				order = append(order, id)
-			case 3: // an answer in its order
+			case 3: // a reply in order
 				for len(order) > 0 {
 					id := order[0]
 					order = order[1:]
@@ -33,33 +32,33 @@ func TestRequestRingMatchesModel(t *testing.T) {
 						break
 					}
 				}
-			case 4: // out of order
+			case 4: // a reply out of order
 				if len(order) > 0 {
 					checkRemove(t, &a, open, rapid.SampledFrom(order).Draw(t, "id"))
 				}
-			case 5: // nobody's
+			case 5: // an unknown ID
 				checkRemove(t, &a, open, rapid.Uint64().Draw(t, "unknown"))
 			}
 			if a.len() < len(open) || len(a.ring) < a.len() || len(a.ring) > max(initialRingSize, 2*a.len()+initialRingSize) && len(open) > initialRingSize {
-				t.Fatalf("%d open, %d in a ring of %d", len(open), a.len(), len(a.ring))
+				t.Fatalf("%d unanswered, length %d, capacity %d", len(open), a.len(), len(a.ring))
 			}
 		}
 		left := a.drain()
 		if len(left) != len(open) {
-			t.Fatalf("%d are left, want %d", len(left), len(open))
+			t.Fatalf("drained %d requests, want %d", len(left), len(open))
 		}
 		i := 0
 		for _, id := range order {
 			if ticket, known := open[id]; known {
 				if left[i].ticket != ticket {
-					t.Fatalf("left in another order")
+					t.Fatalf("drained in the wrong order")
 				}
 				delete(open, id)
 				i++
 			}
 		}
 		if a.len() != 0 || len(a.drain()) != 0 {
-			t.Fatal("something is left of nothing")
+			t.Fatal("the ring is not empty after drain")
 		}
 	})
 }
@@ -68,7 +67,7 @@ func checkRemove(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) 
 	ticket, want := open[id]
 	q, ok := a.remove(id)
 	if ok != want || ok && q.ticket != ticket {
-		t.Fatalf("take(%d) = %v, %v; want %d, %v", id, q, ok, ticket, want)
+		t.Fatalf("remove(%d) = %v, %v; want %d, %v", id, q, ok, ticket, want)
 	}
 	delete(open, id)
 }
@@ -95,7 +94,7 @@ func TestRequestRingDoesNotAllocate(t *testing.T) {
 func TestBarrier(t *testing.T) {
 	b := newBarrier(2)
 	steps := []struct {
-		raise int // a turn, -1: nothing
+		raise int // the generation to raise, or -1 for none
 		holds [5]bool
 	}{
 		{-1, [5]bool{}},
@@ -111,10 +110,10 @@ func TestBarrier(t *testing.T) {
 		}
 		for generation, want := range s.holds {
 			if got := b.blocks(1, uint64(generation)); got != want {
-				t.Errorf("step %d: generation %d held: %v", i, generation, got)
+				t.Errorf("step %d: generation %d blocked: %v", i, generation, got)
 			}
 			if b.blocks(0, uint64(generation)) {
-				t.Errorf("step %d: generation %d held at another shard", i, generation)
+				t.Errorf("step %d: generation %d is blocked on another shard", i, generation)
 			}
 		}
 	}

@@ -27,14 +27,14 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must come.
+	// waitTimeout bounds waits for events that must happen.
 	waitTimeout = 30 * time.Second
-	// shards is how many the test's clusters have.
+	// shards is the number of shards in test clusters.
 	shards    = 8
 	clusterID = "00112233445566778899aabbccddeeff00112233"
 )
 
-// drivers are what streams are tested over.
+// drivers maps the name of each driver under test to its Portable option.
 var drivers = map[string]bool{"epoll": false, "portable": true}
 
 func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
@@ -47,12 +47,12 @@ func await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("not in time: ", what)
+			t.Fatal("timed out waiting for ", what)
 		}
 	}
 }
 
-// plan returns a directory of n members that own the shards in turn.
+// newTopology returns a topology of n members, with shards assigned round-robin.
 func newTopology(n int) *topology.Topology {
 	d := &topology.Topology{
 		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]topology.Assignment, shards),
@@ -69,7 +69,7 @@ func newTopology(n int) *topology.Topology {
 	return d
 }
 
-// changed returns a newer copy of d after change.
+// changed returns a copy of d with a new epoch, modified by change.
 func changed(d *topology.Topology, change func(d *topology.Topology)) *topology.Topology {
 	next := *d
 	next.Epoch++
@@ -79,15 +79,15 @@ func changed(d *topology.Topology, change func(d *topology.Topology)) *topology.
 	return &next
 }
 
-// node is a node with streams and shards, but without clients.
+// node is a test node with shards and peer connections, but no real clients.
 type node struct {
 	t        testing.TB
 	net      *Network
 	node     *coordinator.Node
 	driver   eventloop.Driver
-	addr     *net.TCPAddr // of streams
+	addr     *net.TCPAddr // the peer port
 	log      *logBuffer
-	conn     *eventloop.Conn // on the loop that forwards
+	conn     *eventloop.Conn // the dummy client, whose loop forwards requests
 	loop     *Loop
 	panics   atomic.Int64
 	fenced   atomic.Bool
@@ -99,7 +99,7 @@ type noEffects struct{}
 
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
-// logged counts what is logged as a warning.
+// logBuffer collects the node's warnings.
 type logBuffer struct {
 	mu    sync.Mutex
 	lines []string
@@ -118,14 +118,13 @@ func (l *logBuffer) all() []string {
 	return append([]string(nil), l.lines...)
 }
 
-// nodeLoop is the worker of a loop.
+// nodeLoop is the worker of an event loop.
 type nodeLoop struct{ loop *Loop }
 
-// NewWorker implements netloop.Handler.
+// NewWorker implements eventloop.Handler.
 func (n *node) NewWorker() any { return &nodeLoop{n.net.NewLoop()} }
 
-// Turn implements netloop.Handler.
-// Arrived implements netloop.Handler.
+// Prefetch implements eventloop.Handler.
 func (n *node) Prefetch(any, []eventloop.Input) {}
 
 func (n *node) EndIteration(worker any) (mayYield bool) {
@@ -133,7 +132,7 @@ func (n *node) EndIteration(worker any) (mayYield bool) {
 	return false
 }
 
-// options are how a node is made; change may be nil.
+// options configures a test node. change may be nil.
 type options struct {
 	portable bool
 	loops    int
@@ -148,7 +147,7 @@ func start(t testing.TB, o options) *node {
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
 		Shards: shards, Seed: 1, Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
-		ColdKeys: -1, // so that few keys are enough for prefetching
+		ColdKeys: -1, // enables prefetching even with few keys
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -198,13 +197,13 @@ func (n *node) listen() {
 	n.net.Serve(l)
 }
 
-// silent is a client that says nothing: the connection that requests are made for.
+// dummySession ignores all input. It serves the connection on whose behalf requests are forwarded.
 type dummySession struct{}
 
 func (dummySession) Data(in []byte) int { return len(in) }
 func (dummySession) Closed()            {}
 
-// join opens the client's connection.
+// openClient opens the dummy client's connection.
 func (n *node) openClient() {
 	n.t.Helper()
 	near, _ := tcpPair(n.t)
@@ -223,7 +222,7 @@ func (n *node) openClient() {
 	<-opened
 }
 
-// follow makes the node follow d as the member self, and waits for its shards.
+// applyTopology applies d with self as the local member, and waits for the shards to do so.
 func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
 	mine := *d
@@ -233,12 +232,12 @@ func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 		done := make(chan struct{})
 		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
 		<-done
-		await(n.t, "a shard at rest", func() bool { return isIdle(h) }) // a busy one answers later than another does
+		await(n.t, "the shard to be idle", func() bool { return isIdle(h) }) // a busy shard would reply out of order
 	}
 	n.net.Update(&mine)
 }
 
-// atRest tells whether a shard would carry a request out at once.
+// isIdle reports whether a shard would run a request inline.
 func isIdle(h *shard.Handle) bool {
 	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryLock() {
 		return false
@@ -247,14 +246,14 @@ func isIdle(h *shard.Handle) bool {
 	return true
 }
 
-// on runs f on the client's loop.
+// onLoop runs f on the dummy client's loop and waits for it.
 func (n *node) onLoop(f func()) {
 	done := make(chan struct{})
 	n.conn.PostLoop(func() { defer close(done); f() })
 	<-done
 }
 
-// cluster starts nodes that know each other, and waits for their streams.
+// cluster starts count nodes and waits until they are connected to each other.
 func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 	t.Helper()
 	d := newTopology(count)
@@ -280,7 +279,7 @@ func (n *node) awaitConnected(d *topology.Topology) {
 		if m.Number == self || m.State == topology.Down {
 			continue
 		}
-		await(n.t, "streams to "+m.Name, func() bool {
+		await(n.t, "connections to "+m.Name, func() bool {
 			list := n.net.conns[m.Number].Load()
 			return list != nil && len(*list) == loops
 		})
@@ -289,7 +288,7 @@ func (n *node) awaitConnected(d *topology.Topology) {
 
 var slots = topology.EvenSlots(shards)
 
-// key returns a key of a shard, one of many.
+// key returns a key in the given shard. Different values of which give different keys.
 func key(index, which int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("k%d.%d", which, i)
@@ -299,7 +298,7 @@ func key(index, which int) string {
 	}
 }
 
-// request makes a request as a session does.
+// request builds a request as a session would.
 func (n *node) request(epoch uint64, args ...string) *wire.Request {
 	return request(n.node.Table, epoch, args...)
 }
@@ -313,13 +312,13 @@ func request(table *command.Table, epoch uint64, args ...string) *wire.Request {
 	return r
 }
 
-// outcome is what an Asker was told.
+// outcome records one call to a ReplyHandler.
 type outcome struct {
 	ticket        uint64
 	what, content string
 }
 
-// asking is an Asker that keeps what it is told.
+// recorder is a ReplyHandler that records outcomes.
 type recorder struct {
 	t        testing.TB
 	outcomes chan outcome
@@ -347,18 +346,18 @@ func (a *recorder) next() outcome {
 	case o := <-a.outcomes:
 		return o
 	case <-time.After(waitTimeout):
-		a.t.Fatal("no outcome")
-		panic("no outcome")
+		a.t.Fatal("timed out waiting for an outcome")
+		panic("unreachable")
 	}
 }
 
-// forward sends a request from the client's loop; false: it was not sent.
+// forward sends a request from the dummy client's loop, and reports whether it was sent.
 func (n *node) forward(to topology.MemberNumber, a *recorder, ticket uint64, r *wire.Request) (sent bool) {
 	n.onLoop(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
 	return sent
 }
 
-// do forwards one command and returns what comes of it.
+// do forwards one command and returns its outcome.
 func (n *node) do(to topology.MemberNumber, args ...string) outcome {
 	n.t.Helper()
 	a := newRecorder(n.t)
@@ -368,7 +367,7 @@ func (n *node) do(to topology.MemberNumber, args ...string) outcome {
 	return a.next()
 }
 
-// local returns a key's text at its own node.
+// local reads a key directly from the node's shard and returns the reply as text.
 func (n *node) local(key string) string {
 	r := n.request(0, "GET", key)
 	out := &reply.Writer{Proto: 2}
@@ -383,13 +382,13 @@ func (n *node) local(key string) string {
 	return strings.TrimSpace(string(bytes.ReplaceAll(out.Buf, []byte("\r\n"), []byte(" "))))
 }
 
-// raw is a peer of the test's own: one end of a stream.
+// rawConn is one end of a peer connection, driven directly by the test.
 type rawConn struct {
 	t testing.TB
 	net.Conn
 }
 
-// dial connects to a node's stream port, and authenticates.
+// dial connects to a node's peer port and authenticates.
 func dial(t testing.TB, n *node) *rawConn {
 	t.Helper()
 	r := dialUnauthenticated(t, n)
@@ -416,13 +415,13 @@ func dialUnauthenticated(t testing.TB, n *node) *rawConn {
 	return &rawConn{t, c}
 }
 
-// greeting is the hello of a member of d to another.
+// helloFrom returns the hello that one member of d sends to another.
 func helloFrom(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}
 }
 
-// admitted connects to a node as a member.
+// dialAsMember connects to a node and completes the handshake as a member.
 func dialAsMember(t testing.TB, n *node, d *topology.Topology, from, to topology.MemberNumber) *rawConn {
 	t.Helper()
 	r := dial(t, n)
@@ -449,18 +448,18 @@ func encode(k frameKind, id uint64, content []byte) []byte {
 	return out
 }
 
-// command sends a request of a turn.
+// command sends a request with the given ID and generation.
 func (r *rawConn) command(id, generation uint64, q *wire.Request) {
 	r.t.Helper()
 	r.send(encode(kindRequest, id, wire.AppendRequest(binary.AppendUvarint(nil, generation), q)))
 }
 
-// frame reads a frame.
+// frame reads the next frame.
 func (r *rawConn) frame() frame {
 	r.t.Helper()
 	f, err := readFrame(r.Conn)
 	if err != nil {
-		r.t.Fatal("no frame: ", err)
+		r.t.Fatal("cannot read a frame: ", err)
 	}
 	return f
 }
@@ -481,18 +480,18 @@ func readFrame(c io.Reader) (frame, error) {
 	return f, err
 }
 
-// closed waits for the node to close the connection.
+// awaitClose waits for the node to close the connection.
 func (r *rawConn) awaitClose() {
 	r.t.Helper()
 	if _, err := io.Copy(io.Discard, r.Conn); err != nil && strings.Contains(err.Error(), "timeout") {
-		r.t.Fatal("the node does not close the stream")
+		r.t.Fatal("the node did not close the connection")
 	}
 }
 
-// settled waits until no more goroutines and files are there than before.
+// awaitNoLeaks waits until the numbers of goroutines and open files are back to the given values.
 func awaitNoLeaks(t testing.TB, goroutines, files int) {
 	t.Helper()
-	await(t, fmt.Sprintf("%d goroutines and %d files, as before", goroutines, files), func() bool {
+	await(t, fmt.Sprintf("%d goroutines and %d files", goroutines, files), func() bool {
 		return runtime.NumGoroutine() <= goroutines && openFiles(t) <= files
 	})
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// Order sends an order to a saga's participant at another node on the loop's own stream, so that
-// it goes out with what else the turn has gathered; false if there is none.
+// SendSagaRequest sends a request to a saga participant on another node. It uses the loop's own connection, so the
+// request shares a write with the rest of the iteration's output. It returns false if the peer is not connected or is
+// too slow.
 func (l *Loop) SendSagaRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	s := l.connTo(to)
 	switch {

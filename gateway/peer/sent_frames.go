@@ -2,27 +2,28 @@ package peer
 
 import "slices"
 
-// flown are frames that were sent, for as long as replies to requests among them are awaited. If the stream breaks, what only
-// reads can be asked again. They are kept only where that is of use: in a cluster with copies.
+// sentFrames retains sent frames while any request in them is unanswered, so that read-only requests can be retried if
+// the connection breaks. It is only used if the cluster has replicas.
 type sentFrames struct {
-	batches []sentBatch // the oldest first
+	batches []sentBatch // oldest first
 	bytes   int
 	spare   [][]byte // at most maxSpareBatches
 }
 
-// batch is what was sent at once.
+// sentBatch holds the frames that were sent in one flush.
 type sentBatch struct {
 	frames []byte
-	next   uint64 // of asked, when it was sent
+	next   uint64 // requestRing.next when the batch was sent
 }
 
-// maxFlown is how many bytes of sent frames a stream keeps. What is older cannot be asked again.
+// maxSentBytes is how many bytes of sent frames a connection retains. Older requests cannot be retried.
 const maxSentBytes = 1 << 20
 
-// maxSpareBatches is how many buffers of answered batches are used again: one reply of the peer often ends several.
+// maxSpareBatches is how many buffers of completed batches are kept for reuse. One read from the peer often completes
+// several batches.
 const maxSpareBatches = 8
 
-// keep takes frames that were sent, and returns a buffer for the next ones.
+// retain stores frames that were just sent, drops completed batches, and returns a buffer for the next frames.
 func (s *sentFrames) retain(frames []byte, a *requestRing) []byte {
 	expired := 0
 	for ; expired < len(s.batches) && (s.batches[expired].next <= a.first || s.bytes > maxSentBytes); expired++ {
@@ -46,7 +47,7 @@ func (s *sentFrames) retain(frames []byte, a *requestRing) []byte {
 	return b
 }
 
-// requests returns the requests and calls that were sent, from one on, by their identities.
+// requests returns the retained requests and calls whose ID is at least from, keyed by ID.
 func (s *sentFrames) requests(from uint64) map[uint64][]byte {
 	found := map[uint64][]byte{}
 	for _, b := range s.batches {

@@ -8,8 +8,9 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// plain returns a connection for c that a driver can read while others write to it (netloop.Wire). That is c itself or, if c is
-// encrypted and the driver has event loops, one end of a socket pair: two goroutines copy between its other end and c.
+// unwrapTLS returns a connection that a driver can read while other goroutines write to it through an
+// eventloop.SocketWriter. That is c itself, unless c is encrypted and the driver uses epoll. In that case it is one end
+// of a socket pair, and two goroutines copy between the other end and c.
 func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 	outer, encrypted := c.(*tls.Conn)
 	if !encrypted || n.shared {
@@ -21,11 +22,11 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	pipe := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from) // either side's end is the end of both
+		_, _ = io.Copy(to, from) // when either side closes, close both
 		to.Close()
 		from.Close()
 	}
-	// Wait does not wait for them: the link is a partner's, which ends after the net.
+	// Wait does not cover these goroutines, because replication links outlive the Network.
 	go pipe(far, c)
 	go pipe(c, far)
 	if end, ok := near.(*net.UnixConn); ok {
@@ -34,11 +35,11 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 	return near, nil
 }
 
-// spliced is the end of a socket pair that stands for an encrypted connection.
+// splicedConn is the end of a socket pair that stands in for an encrypted connection.
 type splicedConn struct {
 	*net.UnixConn
 	outer *tls.Conn
 }
 
-// NetConn is that of tls.Conn, for netloop.Unanswered.
+// NetConn returns the socket under the TLS connection, for eventloop.Retransmitting.
 func (s splicedConn) NetConn() net.Conn { return s.outer.NetConn() }

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 )
 
-// certified returns what a node of an authority presents and demands.
+// newNodeTLS returns the TLS configuration of a node whose certificate is signed by authority.
 func newNodeTLS(t *testing.T, authority transport.KeyPair) *transport.TLS {
 	t.Helper()
 	pair, err := transport.NewCertificate(authority, "127.0.0.1")
@@ -47,7 +47,7 @@ func newAuthority(t *testing.T) transport.KeyPair {
 	return pair
 }
 
-// encrypted makes a node's streams those of an authority.
+// encrypted returns an option that enables mutual TLS with c.
 func encrypted(c *transport.TLS) func(*Options) {
 	return func(o *Options) { o.ClientTLS, o.ServerTLS = c.ClientConfig, c.ServerConfig() }
 }
@@ -67,7 +67,7 @@ func TestTLS(t *testing.T) {
 					t.Fatal(o)
 				}
 				if o := n.do(to, "GET", k); !strings.HasSuffix(o.content, large) {
-					t.Fatalf("%d bytes come back", len(o.content))
+					t.Fatalf("got only %d bytes", len(o.content))
 				}
 			}
 			a := newRecorder(t)
@@ -80,7 +80,7 @@ func TestTLS(t *testing.T) {
 				}
 			}
 			nodes[1].stop()
-			await(t, "the end of the streams", func() bool { return !nodes[0].net.Reachable(2) })
+			await(t, "the connections to close", func() bool { return !nodes[0].net.Reachable(2) })
 			d = replace(t, nodes, d, 2, o)
 			for _, n := range nodes {
 				n.awaitConnected(d)
@@ -104,26 +104,26 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	plain.awaitClose()
 	c := tls.Client(dialUnauthenticated(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
 	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
-		t.Error("welcome without a certificate")
+		t.Error("a client without a certificate was accepted")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
 	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
-		t.Error("another authority's node is satisfied")
+		t.Error("a client of another CA accepted the server")
 	}
 	config := other.ClientConfig("127.0.0.1")
 	config.InsecureSkipVerify = true
 	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
 	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
-		t.Error("welcome with another authority's certificate")
+		t.Error("a certificate from another CA was accepted")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
 	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
-		t.Error("a certificate is accepted without the cluster secret")
+		t.Error("a certificate was accepted without the cluster secret")
 	}
 	await(t, "five refusals", func() bool { return n.net.Refused() == before+5 })
 
-	// With the certificate a hello is wanted all the same; who says nothing, before or
-	// after the handshake, is not waited for.
+	// A valid certificate does not replace a valid hello. A client that stays silent, before or after the TLS
+	// handshake, is disconnected.
 	mine := newNodeTLS(t, authority)
 	h := helloFrom(n, d, 2, 1)
 	h.clusterID = strings.Repeat("f", 40)
@@ -131,16 +131,16 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
-	n.net.refusals.last.Store(0) // so that this is logged, whenever the last was
-	if err := sendHello(c, kindHello, h); err == nil || !strings.Contains(err.Error(), "it belongs to the cluster") {
+	n.net.refusals.last.Store(0) // reset the rate limit, so that this refusal is logged
+	if err := sendHello(c, kindHello, h); err == nil || !strings.Contains(err.Error(), "cluster mismatch") {
 		t.Error("another cluster: ", err)
 	}
 	found := false
 	for _, line := range n.log.all() {
-		found = found || strings.Contains(line, "it belongs to") && strings.Contains(line, "127.0.0.1:")
+		found = found || strings.Contains(line, "cluster mismatch") && strings.Contains(line, "127.0.0.1:")
 	}
 	if !found {
-		t.Errorf("the log does not tell who it was: %q", n.log.all())
+		t.Errorf("the log does not identify the remote address: %q", n.log.all())
 	}
 	silent, shaken := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
 	c = tls.Client(shaken.Conn, mine.ClientConfig("127.0.0.1"))
@@ -156,7 +156,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	checkHealthy(t, nodes)
 }
 
-// A node that cannot accept for a while is not deaf for ever.
+// A node resumes accepting connections after temporary Accept errors.
 func TestAcceptResumesAfterErrors(t *testing.T) {
 	authority := newAuthority(t)
 	n := start(t, options{change: encrypted(newNodeTLS(t, authority))})
@@ -168,7 +168,7 @@ func TestAcceptResumesAfterErrors(t *testing.T) {
 	select {
 	case l.conns <- near:
 	case <-time.After(waitTimeout):
-		t.Fatal("nobody accepts any more")
+		t.Fatal("the node has stopped accepting")
 	}
 	c := tls.Client(far, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
@@ -179,7 +179,7 @@ func TestAcceptResumesAfterErrors(t *testing.T) {
 	}
 }
 
-// failing is a listener of a process that has no descriptors left, for a while.
+// flakyListener fails its first calls to Accept, as if the process were out of file descriptors.
 type flakyListener struct {
 	fails int
 	conns chan net.Conn
@@ -202,7 +202,7 @@ func (l *flakyListener) Accept() (net.Conn, error) {
 func (l *flakyListener) Close() error   { close(l.conns); return nil }
 func (l *flakyListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// tcpPair returns the two ends of a connection.
+// tcpPair returns the two ends of a TCP connection.
 func tcpPair(t testing.TB) (near, far net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -12,24 +12,25 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Topic is the subject of messages between nodes.
+// Topic identifies the subsystem that a message or query between nodes is for.
 type Topic byte
 
-// Listener handles the messages and questions of a topic, on an event loop, without blocking. content is
-// valid during the call. answer is nil for a message; for a question it must be called once, from any
-// goroutine, at any time. An error tells that the content is malformed, and ends the stream.
+// Listener handles the messages and queries of a topic. It runs on an event loop and must not block. content is only
+// valid during the call. answer is nil for a one-way message. For a query it must be called exactly once, from any
+// goroutine and at any time. Returning an error marks the content as malformed and closes the connection.
 type Listener func(from topology.MemberNumber, content []byte, response func([]byte)) error
 
-// Listen sets the listener of a topic. It must be called before streams are opened.
+// Listen sets the listener for a topic. It must be called before any connections are opened, and panics if the topic
+// already has a listener.
 func (n *Network) Listen(t Topic, f Listener) {
 	if n.listeners[t] != nil {
-		panic("peer: two listeners of topic " + string(rune(t)))
+		panic("peer: duplicate listener for topic " + string(rune(t)))
 	}
 	n.listeners[t] = f
 }
 
-// Ask sends a question. then is called once, on any goroutine, with the answer, or with false if there is
-// none within askPatience.
+// Query sends a query to a node. callback is called exactly once, on any goroutine. ok is false if the query cannot be
+// sent, the connection breaks, or no response arrives within queryTimeout.
 func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
 	s := n.pickConn(to, 0)
 	if s == nil {
@@ -49,9 +50,9 @@ func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callb
 	time.AfterFunc(queryTimeout, fail)
 }
 
-var errNoResponse = errors.New("its node does not answer")
+var errNoResponse = errors.New("node did not respond")
 
-// Await is Ask for a goroutine that waits for the answer.
+// QueryAndWait is like Network.Query, but blocks until the response arrives or ctx is done.
 func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t Topic, query []byte) ([]byte, error) {
 	type result struct {
 		answer []byte
@@ -70,10 +71,10 @@ func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t T
 	}
 }
 
-// askPatience is how long an answer is waited for.
+// queryTimeout is how long a query waits for its response.
 const queryTimeout = 5 * time.Second
 
-// asks are the questions that have no answer yet.
+// queryTable holds the queries that are waiting for a response.
 type queryTable struct {
 	mu      sync.Mutex
 	last    uint64
@@ -98,7 +99,7 @@ func (t *queryTable) add(conn *outboundConn, callback func([]byte, bool)) uint64
 
 func (t *queryTable) remove(id uint64) *pendingQuery { return t.removeFrom(nil, id) }
 
-// takeFrom removes a question, if it was sent over this stream; nil: over any.
+// removeFrom removes and returns a query if it was sent over conn. A nil conn matches any connection.
 func (t *queryTable) removeFrom(conn *outboundConn, id uint64) *pendingQuery {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,7 +111,7 @@ func (t *queryTable) removeFrom(conn *outboundConn, id uint64) *pendingQuery {
 	return q
 }
 
-// fail ends the questions that were sent over a stream that has broken.
+// failAll fails the queries that were sent over a connection that has closed.
 func (t *queryTable) failAll(s *outboundConn) {
 	t.mu.Lock()
 	var failed []*pendingQuery
@@ -126,14 +127,15 @@ func (t *queryTable) failAll(s *outboundConn) {
 	}
 }
 
-// told handles an answer. It must arrive on the stream that the question was sent over.
+// handleQueryResponse completes a query. The response is ignored unless it arrives on the connection that carried the
+// query.
 func (n *Network) handleQueryResponse(conn *outboundConn, id uint64, content []byte) {
 	if q := n.queries.removeFrom(conn, id); q != nil {
 		q.callback(append([]byte(nil), content...), true)
 	}
 }
 
-// hear gives a message or a question to its listener.
+// dispatch passes a message or query to the listener of its topic.
 func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	if len(content) == 0 {
 		return errFrame
@@ -145,7 +147,7 @@ func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond f
 	return f(from, content[1:], respond)
 }
 
-// refusals counts what was refused, and logs it once a second at most.
+// refusalLog counts refused connections and frames, and logs them at most once a second.
 type refusalLog struct {
 	logger *slog.Logger
 	count  atomic.Uint64
@@ -156,6 +158,6 @@ func (r *refusalLog) add(remote string, reason error) {
 	n := r.count.Add(1)
 	now := time.Now().UnixNano()
 	if last := r.last.Load(); now-last > int64(time.Second) && r.last.CompareAndSwap(last, now) {
-		r.logger.Warn("refused a stream from another node", "remote", remote, "error", reason, "refused so far", n)
+		r.logger.Warn("refused peer connection", "remote", remote, "error", reason, "total_refused", n)
 	}
 }

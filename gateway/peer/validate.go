@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// stepsOf tells by ID which commands of the table shards carry out. Only these can
-// be steps of an order.
+// stepCommands returns, indexed by command ID, whether shards execute each command. Only those commands may be steps of
+// a saga request.
 func stepCommands(table *command.Table) []bool {
 	specs := map[*command.Spec]bool{}
 	for _, c := range shard.Commands() {
@@ -23,8 +23,8 @@ func stepCommands(table *command.Table) []bool {
 	return steps
 }
 
-// suits tells whether all of an order is for the shards that it names: a key of another one
-// would be looked for where it cannot be.
+// validSagaRequest reports whether every step of a request is a shard command, and every key belongs to the shard that
+// it is addressed to. A misrouted key would be looked up in the wrong shard.
 func (n *Network) validSagaRequest(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// pipeline is count commands of the kind that redis-benchmark sends.
+// pipeline returns count copies of a command, as redis-benchmark would send them.
 func pipeline(count int, args ...string) []byte {
 	return bytes.Repeat(encode(args...), count)
 }
@@ -61,7 +61,7 @@ func BenchmarkInlineSet(b *testing.B) {
 	}
 }
 
-// BenchmarkSetCut is a command that a read cut in two.
+// BenchmarkSetSplit measures a command that is split across two reads.
 func BenchmarkSetSplit(b *testing.B) {
 	buf := encode("SET", "key:000000000042", value64)
 	lim := DefaultLimits()

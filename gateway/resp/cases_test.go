@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// streamCase is one stream of bytes that a peer sends. Its commands are ones that
-// answer in server_test.go knows, so that redis-server shows what it understood.
+// streamCase is a byte stream that a client sends. It only uses commands whose replies predictReply knows, so that
+// redis-server's replies show how it parsed the stream.
 type streamCase struct {
 	name   string
 	in     string

@@ -2,9 +2,9 @@ package resp
 
 import "bytes"
 
-// IsCrossProtocol reports that a command's name is one that only a browser lured into
-// talking HTTP to this port would send: POST, or a Host: header. The caller closes the
-// connection without a reply, so that the request's body never runs as commands.
+// IsCrossProtocol reports whether a command name is "POST" or "Host:", which indicates that a browser was tricked into
+// sending HTTP to this port. The caller must close the connection without a reply, so that the request body is never
+// run as commands.
 func IsCrossProtocol(name []byte) bool {
 	switch len(name) {
 	case len("post"):

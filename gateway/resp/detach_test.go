@@ -9,13 +9,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// detacher gives a stream to a parser in chunks, and reads large bulks apart from the rest.
+// detacher feeds a stream to a parser in chunks, and reads large bulks into separate buffers.
 type detacher struct {
 	parser   Parser
 	lim      *Limits
-	tail     []byte // of a partial command
-	bulk     []byte // of the bulk that was detached
-	missing  int    // of it and what follows it
+	tail     []byte // unconsumed bytes of a partial command
+	bulk     []byte // bytes of the detached bulk so far
+	missing  int    // bytes still missing from the detached bulk and its terminator
 	detached int
 	outcome
 }
@@ -42,7 +42,7 @@ func (l *detacher) chunk(b []byte) {
 	clear(buf)
 }
 
-// Commands are what they are however large their words, and wherever the stream is cut.
+// Commands parse correctly for any argument size and any split of the stream.
 func TestDetachedArgsWithAnySplit(t *testing.T) {
 	detached := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -63,16 +63,16 @@ func TestDetachedArgsWithAnySplit(t *testing.T) {
 			from = to
 		}
 		if !slices.EqualFunc(l.commands, commands, slices.Equal[[]string]) || l.err != "" || len(l.tail)+l.missing > 0 {
-			t.Fatalf("%d commands of %d, %q, %d bytes left", len(l.commands), len(commands), l.err, len(l.tail))
+			t.Fatalf("parsed %d of %d commands, error %q, %d bytes left", len(l.commands), len(commands), l.err, len(l.tail))
 		}
 		detached += l.detached
 	})
 	if detached == 0 {
-		t.Error("nothing was read apart")
+		t.Error("no bulk was detached")
 	}
 }
 
-// The limits of a command count words that were read apart.
+// Detached arguments count toward MaxQuery.
 func TestDetachedArgsCountTowardQueryLimit(t *testing.T) {
 	lim := DefaultLimits()
 	lim.MaxQuery = 3 * LargeBulk
@@ -86,12 +86,12 @@ func TestDetachedArgsCountTowardQueryLimit(t *testing.T) {
 			}
 		}
 		if l.err != want || want == "" && len(l.commands) != 1 {
-			t.Errorf("%d large words: %q and %d commands, want %q", n, l.err, len(l.commands), want)
+			t.Errorf("%d large arguments: got %q and %d commands, want %q", n, l.err, len(l.commands), want)
 		}
 	}
 }
 
-// A bulk that must not be so long, or is not known to be one, is left where it is.
+// A bulk is not detached if it is small, exceeds the limits, or has an incomplete header.
 func TestOnlyLargeBulksAreDetached(t *testing.T) {
 	for _, c := range []struct {
 		in     string

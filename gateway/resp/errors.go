@@ -1,13 +1,13 @@
 package resp
 
-// ProtocolError ends a connection: the caller sends [ProtocolError.AppendReply] and
-// closes.
+// ProtocolError is a fatal error in a request. The caller must send the result of [ProtocolError.AppendReply] and close
+// the connection.
 type ProtocolError struct {
 	text   string
 	silent bool
 }
 
-// The errors a request can end in, with redis-server's texts.
+// Protocol errors, with the same messages as in redis-server.
 var (
 	ErrMultibulkLength = &ProtocolError{text: "Protocol error: invalid multibulk length"}
 	ErrBulkLength      = &ProtocolError{text: "Protocol error: invalid bulk length"}
@@ -17,12 +17,12 @@ var (
 	ErrBulkHeader      = &ProtocolError{text: "Protocol error: too big bulk count string"}
 	ErrInlineSize      = &ProtocolError{text: "Protocol error: too big inline request"}
 	ErrUnbalanced      = &ProtocolError{text: "Protocol error: unbalanced quotes in request"}
-	// ErrQuerySize is sent to nobody: Redis closes such a connection without a word.
+	// ErrQuerySize is not sent to the client, because Redis closes such a connection without a reply.
 	ErrQuerySize = &ProtocolError{text: "query buffer limit reached", silent: true}
 )
 
-// errNoBulk is the error for a byte where the '$' of a bulk header belongs. A line
-// break is shown as a space, so that the error stays one line.
+// errExpectedBulk returns the error for an unexpected byte in place of the '$' of a bulk header. A line break is shown
+// as a space, so that the error stays on one line.
 func errExpectedBulk(got byte) *ProtocolError {
 	if got == '\r' || got == '\n' {
 		got = ' '
@@ -30,10 +30,10 @@ func errExpectedBulk(got byte) *ProtocolError {
 	return &ProtocolError{text: "Protocol error: expected '$', got '" + string([]byte{got}) + "'"}
 }
 
-// Error is the text without RESP framing.
+// Error returns the message without RESP framing.
 func (e *ProtocolError) Error() string { return e.text }
 
-// Silent reports that the peer is told nothing before the connection closes.
+// Silent reports whether the connection is closed without an error reply.
 func (e *ProtocolError) Silent() bool { return e.silent }
 
 // AppendReply appends the RESP error to send before closing, or nothing if Silent.

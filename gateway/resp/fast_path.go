@@ -1,8 +1,8 @@
 package resp
 
-// whole reads the multibulk at b[0] if it is complete, plain and within the limits,
-// which nearly all commands are. It changes nothing but the storage of args; for
-// anything else, an unfinished command included, size is 0 and the careful way judges.
+// fastPath parses the multibulk at b[0] if it is complete, well-formed and within the limits, which is true of nearly
+// all commands. Otherwise it returns size 0, and the incremental parser takes over. It changes no parser state except
+// the storage of args.
 func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
 	args, size = ParseComplete(p.args[:0], b, lim)
 	args = p.setArgs(args)
@@ -12,9 +12,9 @@ func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
 	return args, size
 }
 
-// Whole appends to args the words of the command that b begins with, if that is there
-// as a whole, plain (no inline command) and within the limits; size is what it takes of
-// b. For anything else size is 0, and the parser, which it does not need, judges. The words alias b.
+// ParseComplete parses the command at the start of b without a Parser, provided that it is a complete multibulk within
+// the limits. It appends the arguments, which alias b, to args and returns the command's size in bytes. For any other
+// input size is 0, and the caller must fall back to a Parser.
 func ParseComplete(args [][]byte, b []byte, lim *Limits) (all [][]byte, size int) {
 	if len(b) == 0 || b[0] != '*' {
 		return args, 0

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// encode is a multibulk request.
+// encode returns args as a multibulk request.
 func encode(args ...string) []byte {
 	b := fmt.Appendf(nil, "*%d\r\n", len(args))
 	for _, a := range args {
@@ -15,11 +15,11 @@ func encode(args ...string) []byte {
 	return b
 }
 
-// outcome is what a stream of bytes came to.
+// outcome is the result of parsing a stream.
 type outcome struct {
 	commands [][]string
-	err      string // text of the error that ended it
-	rest     int    // bytes of a partial command, when no error ended it
+	err      string // the error that ended parsing, if any
+	rest     int    // bytes of a trailing partial command, if there was no error
 }
 
 func (o outcome) String() string {
@@ -41,8 +41,8 @@ func copyArgs(args [][]byte) []string {
 	return c
 }
 
-// feed gives stream to a parser in chunks that end at cuts and at the stream's end. The
-// unread tail moves to a new buffer before each chunk, and the old one is spoilt.
+// feed passes stream to a parser in chunks that end at cuts and at the end of the stream. Before each chunk, the
+// unconsumed tail moves to a new buffer and the old one is overwritten.
 func feed(stream []byte, lim *Limits, cuts ...int) (o outcome) {
 	var p Parser
 	var tail []byte
@@ -64,7 +64,7 @@ func feed(stream []byte, lim *Limits, cuts ...int) (o outcome) {
 	return o
 }
 
-// feedBuffer calls Next until it wants more and returns how much of buf is consumed.
+// feedBuffer calls Next until it needs more input, and returns the number of bytes consumed.
 func feedBuffer(p *Parser, buf []byte, lim *Limits, o *outcome) (consumed int, errText string) {
 	for {
 		args, n, err := p.Next(buf[consumed:], lim)
@@ -82,7 +82,7 @@ func feedBuffer(p *Parser, buf []byte, lim *Limits, o *outcome) (consumed int, e
 	}
 }
 
-// everyByte are the cuts that make each chunk one byte.
+// everyByte returns the cuts that split stream into single bytes.
 func everyByte(stream []byte) []int {
 	cuts := make([]int, 0, len(stream))
 	for i := 1; i < len(stream); i++ {

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// longestFuzzed bounds a stream, because the model's time is quadratic; the small limits
-// are all reached well below.
+// longestFuzzed limits the length of a fuzzed stream, because the model takes quadratic time. All the small limits are
+// reached well below it.
 const longestFuzzed = 4096
 
-// FuzzParser: nothing panics, nothing beyond the buffer is consumed, and a stream means
-// the same in one piece, byte by byte, in any cut, and to the model.
+// FuzzParser checks that the parser never panics or consumes more than its input, and that it agrees with the model
+// whether a stream arrives whole, byte by byte or split at random.
 func FuzzParser(f *testing.F) {
 	for i, c := range streamCases {
 		if len(c.in) <= longestCut {

@@ -2,8 +2,8 @@ package resp
 
 import "github.com/troupedb/troupe/shard/argbuf"
 
-// inline reads one line as a command and returns its size in bytes, 0 when the line
-// has not ended. An empty line leaves no spans.
+// inline parses one line as an inline command and returns its size in bytes, or 0 if the line is incomplete. An empty
+// line produces no spans.
 func (p *Parser) inline(b []byte, lim *Limits) (int, *ProtocolError) {
 	newline, err := p.lineEnd(b, '\n', lim.MaxInline, ErrInlineSize)
 	if newline < 0 {

@@ -2,18 +2,18 @@ package resp
 
 import "math"
 
-// The limits of redis-server 7.0.15, and why each exists.
+// These limits match those of redis-server 7.0.15.
 const (
-	// MaxMultibulk is the largest argument count a header may announce. Announcing
-	// costs nothing here: storage grows with the arguments that arrive.
+	// MaxMultibulk is the largest argument count that a header may announce. A large count costs nothing by itself,
+	// because storage only grows as arguments arrive.
 	MaxMultibulk = math.MaxInt32
-	// UnauthMaxArgs is the argument count for a peer that has not authenticated: AUTH
-	// and HELLO need no more, so a stranger can hold only a little memory.
+	// UnauthMaxArgs is the maximum argument count before authentication. It is enough for AUTH and HELLO, and limits
+	// the memory that an unauthenticated client can hold.
 	UnauthMaxArgs = 10
-	// UnauthMaxBulk is the size of one argument, in bytes, before authentication.
+	// UnauthMaxBulk is the maximum size of an argument, in bytes, before authentication.
 	UnauthMaxBulk = 16 * 1024
-	// MaxInlineSize is the longest line, in bytes, that may lack its end: an inline
-	// command, or the header of a multibulk or bulk.
+	// MaxInlineSize is the maximum length in bytes of an unterminated line, whether it is an inline command or a
+	// multibulk or bulk header.
 	MaxInlineSize = 64 * 1024
 	// DefaultMaxBulk is the default of proto-max-bulk-len, in bytes.
 	DefaultMaxBulk = 512 << 20
@@ -21,29 +21,28 @@ const (
 	DefaultMaxQuery = 1 << 30
 )
 
-// Limits bound one connection's requests. They are read at each call of
-// [Parser.Next], so CONFIG SET and AUTH take effect at the next header.
+// Limits bounds the requests of one connection. The limits are read on each call to [Parser.Next], so CONFIG SET and
+// AUTH take effect at the next header.
 //
-// Two differences from Redis, both to be bounded and independent of how the stream
-// was cut. A line longer than MaxInline is always refused; Redis takes it when its end
-// comes in the same read. MaxQuery counts a whole command; Redis counts only what it
-// has not yet split into arguments.
+// There are two differences from Redis, which keep memory bounded and make the result independent of how the input is
+// split into reads:
+//   - A line longer than MaxInline is always rejected. Redis accepts it if its terminator arrives in the same read.
+//   - MaxQuery applies to a whole command. Redis counts only the bytes that it has not yet split into arguments.
 type Limits struct {
-	// MaxArgs is the highest announced argument count.
+	// MaxArgs is the largest argument count that a header may announce.
 	MaxArgs int
-	// MaxBulk is the longest argument in bytes (proto-max-bulk-len).
+	// MaxBulk is the maximum size of an argument in bytes (proto-max-bulk-len).
 	MaxBulk int64
-	// MaxInline is the longest line in bytes, its end not counted.
+	// MaxInline is the maximum length of a line in bytes, excluding its terminator.
 	MaxInline int
-	// MaxQuery is the longest multibulk command in bytes (client-query-buffer-limit).
-	// A caller holds at most MaxQuery + MaxInline bytes of a partial command, and
-	// what its last read brought.
+	// MaxQuery is the maximum size of a multibulk command in bytes (client-query-buffer-limit). A caller has to buffer
+	// at most MaxQuery + MaxInline bytes of a partial command, plus its last read.
 	MaxQuery int64
-	// Unauthenticated adds UnauthMaxArgs and UnauthMaxBulk.
+	// Unauthenticated additionally enforces UnauthMaxArgs and UnauthMaxBulk.
 	Unauthenticated bool
 }
 
-// DefaultLimits are those of a redis-server with its default configuration.
+// DefaultLimits returns the limits of redis-server's default configuration.
 func DefaultLimits() Limits {
 	return Limits{
 		MaxArgs:   MaxMultibulk,
@@ -53,7 +52,7 @@ func DefaultLimits() Limits {
 	}
 }
 
-// checkCount judges the count of a multibulk header.
+// checkCount validates the argument count of a multibulk header.
 func (l *Limits) checkCount(count int64) *ProtocolError {
 	switch {
 	case count > int64(l.MaxArgs):
@@ -64,7 +63,7 @@ func (l *Limits) checkCount(count int64) *ProtocolError {
 	return nil
 }
 
-// checkBulk judges the length of a bulk header.
+// checkBulk validates the length in a bulk header.
 func (l *Limits) checkBulk(length int64) *ProtocolError {
 	switch {
 	case length < 0 || length > l.MaxBulk:

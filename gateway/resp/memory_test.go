@@ -29,7 +29,7 @@ func TestNoAllocation(t *testing.T) {
 
 var pipelined = pipeline(64, "SET", "key:000000000042", value64)
 
-// Arguments lie in the buffer, and appending to one does not reach the next byte of it.
+// Arguments alias the buffer, and appending to one cannot overwrite the bytes after it.
 func TestArgumentsAliasTheBuffer(t *testing.T) {
 	lim := DefaultLimits()
 	for _, in := range []string{enc("SET", "key", "v"), "SET key v\r\n", `"SET" 'k\'y' "\x41"` + "\r\n"} {
@@ -41,7 +41,7 @@ func TestArgumentsAliasTheBuffer(t *testing.T) {
 		}
 		for _, a := range args {
 			if cap(a) != len(a) {
-				t.Errorf("%q: %d bytes of room behind an argument", in, cap(a)-len(a))
+				t.Errorf("%q: an argument has %d bytes of spare capacity", in, cap(a)-len(a))
 			}
 		}
 		key := strings.Clone(string(args[1]))
@@ -52,7 +52,7 @@ func TestArgumentsAliasTheBuffer(t *testing.T) {
 	}
 }
 
-// An announced count costs nothing; what arrives is given back when it is done.
+// An announced count allocates nothing, and the storage of a large command is released afterwards.
 func TestStorageFollowsWhatArrived(t *testing.T) {
 	lim := DefaultLimits()
 	var p Parser
@@ -60,7 +60,7 @@ func TestStorageFollowsWhatArrived(t *testing.T) {
 		t.Fatal(err)
 	}
 	if cap(p.spans) > 16 || cap(p.args) > 16 {
-		t.Errorf("room for %d spans and %d arguments after 2 arguments", cap(p.spans), cap(p.args))
+		t.Errorf("capacity for %d spans and %d arguments after 2 arguments", cap(p.spans), cap(p.args))
 	}
 	p.Reset()
 	huge := encode(slices.Repeat([]string{"a"}, 10_000)...)
@@ -72,7 +72,7 @@ func TestStorageFollowsWhatArrived(t *testing.T) {
 			t.Fatal(n)
 		}
 		if cap(p.spans) > maxRetainedArgs || cap(p.args) > maxRetainedArgs {
-			t.Errorf("room for %d spans and %d arguments kept", cap(p.spans), cap(p.args))
+			t.Errorf("retained capacity for %d spans and %d arguments", cap(p.spans), cap(p.args))
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestIdleParserHoldsNoBuffer(t *testing.T) {
 		if args, _, _ := p.Next(big, &lim); len(args) != 4 {
 			t.Fatal(args)
 		}
-		drain(t, &p, []byte("PING\r\n"), &lim) // leaves three of the four behind
+		drain(t, &p, []byte("PING\r\n"), &lim) // overwrites only one of the four old arguments
 	}()
 	for range 100 {
 		runtime.GC()

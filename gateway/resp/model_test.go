@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// model is the parser's specification, written for clarity: it sees the whole stream at
-// once, starts over at each command and reads C strings as redis-server does.
+// model is the reference implementation of the parser, written for clarity. It sees the whole stream at once, starts
+// over for each command, and treats lines as C strings, as redis-server does.
 func model(stream []byte, lim *Limits) (o outcome) {
 	for len(stream) > 0 {
 		var args []string
@@ -34,7 +34,7 @@ func model(stream []byte, lim *Limits) (o outcome) {
 	return o
 }
 
-// strchr finds c as C does: not beyond a NUL, and not beyond what a line may hold.
+// strchr finds c as the C function does, stopping at a NUL. It also stops at the maximum line length.
 func strchr(s []byte, c byte, lim *Limits) int {
 	if nul := bytes.IndexByte(s, 0); nul >= 0 {
 		s = s[:nul]
@@ -128,10 +128,11 @@ func modelInline(s []byte, lim *Limits) (args []string, size int, errText string
 	return args, end + 1, ""
 }
 
-// escapedQuote stands for \' in single quotes; it is no byte's rune.
+// escapedQuote is a placeholder for \' inside single quotes. latin never produces this rune.
 const escapedQuote = "\uE000"
 
-// The three shapes of an argument's text, each anchored at its start.
+// These patterns match unquoted, double-quoted and single-quoted text at the start of the input, and escapes within
+// double quotes.
 var (
 	plainRun          = regexp.MustCompile(`^[^ \t\r\n"']*`)
 	doubleRun         = regexp.MustCompile(`(?s)^"((?:\\.|[^"\\])*)"(?:[ \t\r\n\v\f]|$)`)
@@ -183,7 +184,7 @@ func modelUnescape(s string) string {
 	})
 }
 
-// latin makes each byte one rune, so that regular expressions see bytes.
+// latin maps each byte to one rune, so that regular expressions match bytes.
 func latin(s string) string {
 	r := make([]rune, len(s))
 	for i := range len(s) {

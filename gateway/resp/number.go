@@ -3,14 +3,14 @@ package resp
 import "math"
 
 const (
-	// maxIntLen is the length of math.MinInt64 in decimal; no longer string is a number.
+	// maxIntLen is the length of math.MinInt64 in decimal. No valid integer is longer.
 	maxIntLen = 20
-	// maxShortDigits is what an int of 32 bits surely holds.
+	// maxShortDigits is the number of decimal digits that always fit in a 32-bit int.
 	maxShortDigits = 9
 )
 
-// parseInt reads a decimal int64 in its one canonical form, as headers must be: no
-// plus, no space, no leading zero, no "-0".
+// parseInt parses a decimal int64 in the canonical form that headers require: no plus sign, spaces, leading zeros or
+// "-0".
 func parseInt(s []byte) (v int64, ok bool) {
 	if len(s) == 0 || len(s) > maxIntLen {
 		return 0, false
@@ -43,10 +43,9 @@ func parseInt(s []byte) (v int64, ok bool) {
 	return int64(u), true
 }
 
-// shortLength reads the usual length at b[i:]: one to nine digits in canonical form, a
-// '\r', and one more byte that Redis does not look at either. next is the offset
-// after that byte, or 0 when the length is anything else, unfinished included. One and
-// two digits, nearly all lengths there are, are read without a loop.
+// shortLength parses the common form of a length at b[i:]: one to nine digits in canonical form, a '\r', and one more
+// byte, which Redis does not check either. next is the offset after that byte, or 0 if the input is incomplete or has
+// any other form. Lengths of one or two digits, by far the most common, are parsed without a loop.
 func shortLength(b []byte, i int) (v, next int) {
 	if i > len(b)-4 {
 		return parseDigits(b, i)
@@ -62,7 +61,7 @@ func shortLength(b []byte, i int) (v, next int) {
 	return parseDigits(b, i)
 }
 
-// digits is shortLength for any number of digits.
+// parseDigits is the general case of shortLength.
 func parseDigits(b []byte, i int) (v, next int) {
 	end := min(len(b), i+maxShortDigits+1)
 	for j := i; j < end; j++ {

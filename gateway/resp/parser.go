@@ -7,55 +7,55 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 )
 
-// keptArgs is how many arguments' storage (40 bytes each) a parser keeps while it waits
-// for input; what a larger command needed is given back. Everyday commands fit.
+// maxRetainedArgs is the number of arguments (40 bytes each) for which a parser keeps storage while it waits for input.
+// Typical commands fit, and the storage of larger ones is released.
 const maxRetainedArgs = 128
 
-// bulkTrailer is the two bytes after a bulk. Like Redis, nobody checks that they are \r\n.
+// bulkTrailer is the length of the terminator after a bulk string. Like Redis, the parser does not check that it is
+// \r\n.
 const bulkTrailer = 2
 
-// Parser reads the requests of one connection. The zero value is ready for use. It
-// keeps the progress of a partial command, so a command that arrives one byte a read
-// costs time linear in its size. Not safe for concurrent use.
+// Parser parses the requests of one connection. The zero value is ready for use. It remembers its progress through a
+// partial command, so parsing takes linear time even if the command arrives one byte at a time. A Parser is not safe
+// for concurrent use.
 type Parser struct {
-	args  [][]byte // what Next returned last
-	used  int      // how much of args' storage may point into the caller's buffer
+	args  [][]byte // the last result of Next
+	used  int      // number of entries in args' backing array that may alias the caller's buffer
 	spans []span   // the arguments of the command in progress
 
 	pos       int   // offset of the line or bulk in progress
-	remaining int   // arguments of the multibulk still to come
-	bulk      int64 // length of the bulk at pos; valid when inBulk
-	inBulk    bool  // the header before pos was read, its bulk was not
-	scanned   int   // bytes from pos on that hold no line end
-	nul       bool  // a NUL stands before the line's end, see lineEnd
+	remaining int   // arguments of the multibulk that have not been parsed yet
+	bulk      int64 // length of the bulk at pos; valid if inBulk
+	inBulk    bool  // the bulk's header has been parsed, but not its body
+	scanned   int   // bytes after pos that are known to hold no line terminator
+	nul       bool  // the current line contains a NUL; see lineEnd
 
-	detached     bool     // the command in progress has begun in apart, not in the caller's buffer
-	detachedArgs [][]byte // its words so far
-	detachedSize int64    // their bytes
+	detached     bool     // the current command starts in detachedArgs, not in the caller's buffer
+	detachedArgs [][]byte // its arguments so far
+	detachedSize int64    // their total size in bytes
 
-	partialLen int // length of the partial command that the caller must bring back
+	partialLen int // length of the partial command that the caller must pass in again
 	failed     *ProtocolError
 }
 
-// span is an argument as offsets from the start of its command.
+// span locates an argument by its offsets from the start of its command.
 type span struct{ start, end int }
 
-// Next reads one command from buf.
+// Next parses one command from buf.
 //
-// A command is complete when args is not empty: args alias buf, and they and their
-// storage are valid until the next call. When args is empty and err is nil, more bytes
-// are needed. In both cases the first n bytes of buf are done with, and buf of the next
-// call must begin with what followed them, at any address. Empty lines and multibulks
-// of no arguments are consumed without a command.
+// If args is not empty, it holds a complete command. The arguments alias buf, and both they and the args slice are
+// valid until the next call. If args is empty and err is nil, more input is needed. In both cases the first n bytes of
+// buf have been consumed, and the next call's buf must start with the bytes that followed them, although at any
+// address. Empty lines and empty multibulks are consumed without producing a command.
 //
-// An error is final: the parser returns it from then on. Quoted inline arguments are
-// decoded in place, so Next may change the bytes that it consumes.
+// Errors are permanent: every later call returns the same error. Quoted inline arguments are decoded in place, so Next
+// may modify the bytes that it consumes.
 func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err *ProtocolError) {
 	if p.failed != nil {
 		return nil, 0, p.failed
 	}
 	if len(buf) < p.partialLen {
-		panic("resp: the caller lost bytes of a partial command")
+		panic("resp: caller dropped bytes of a partial command")
 	}
 	if p.pos == 0 {
 		p.spans = p.spans[:0]
@@ -92,13 +92,15 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err *Proto
 	return nil, n, nil
 }
 
-// LargeBulk is the size in bytes from which on a bulk is read into memory of its own.
+// LargeBulk is the size in bytes at or above which a bulk string is read into its own buffer.
 const LargeBulk = 32 << 10
 
-// Detach hands a large bulk that has arrived in part to the caller, who reads the rest into memory
-// of its own and calls Attach before Next. b is what Next has left, and is consumed then. size is
-// the bulk's announced length, 0 if there is no large bulk within the limits; begin is what has
-// arrived of it and of the two bytes behind it.
+// Detach lets the caller read a large, partially received bulk string into its own buffer. The caller must then call
+// Attach before it calls Next again.
+//
+// b is the input that Next left unconsumed. size is the bulk's announced length, or 0 if the parser is not inside a
+// large bulk that is within the limits. If size is not 0, all of b is consumed, and prefix holds the bytes of the bulk
+// and its terminator that have already arrived.
 func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
 	if !p.inBulk || p.bulk < LargeBulk || p.bulk > lim.MaxQuery-p.detachedSize-int64(p.pos)-bulkTrailer {
 		return nil, 0
@@ -117,8 +119,8 @@ func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
 	return prefix, int(p.bulk)
 }
 
-// Attach gives the parser the bulk that was detached. The next call of Next returns its command,
-// which must be run at once. Until the call after that the bulk's memory must not change.
+// Attach gives the completed bulk back to the parser after Detach. The command that Next then returns must be run
+// immediately, and the bulk's memory must not change until the following call to Next.
 func (p *Parser) Attach(bulk []byte) {
 	p.attach(bulk)
 	p.inBulk = false
@@ -130,7 +132,7 @@ func (p *Parser) attach(arg []byte) {
 	p.detachedSize += int64(len(arg))
 }
 
-// forget drops the words of a command that has a detached bulk.
+// clearDetached drops the arguments of a command that had a detached bulk.
 func (p *Parser) clearDetached() {
 	clear(p.detachedArgs)
 	p.detached, p.detachedArgs, p.detachedSize = false, p.detachedArgs[:0], 0
@@ -139,7 +141,7 @@ func (p *Parser) clearDetached() {
 	}
 }
 
-// Reset makes the parser ready for another connection.
+// Reset prepares the parser for reuse with another connection.
 func (p *Parser) Reset() {
 	p.resetPos()
 	p.spans = p.spans[:0]
@@ -148,8 +150,7 @@ func (p *Parser) Reset() {
 	p.releaseArgs()
 }
 
-// command reads on in the command at b[0] and returns its size when it is complete,
-// else 0.
+// command continues parsing the command at b[0]. It returns the command's size if it is complete, and 0 otherwise.
 func (p *Parser) command(b []byte, lim *Limits) (int, *ProtocolError) {
 	if p.detached {
 		return p.bulks(b, lim)
@@ -165,7 +166,7 @@ func (p *Parser) command(b []byte, lim *Limits) (int, *ProtocolError) {
 	return p.bulks(b, lim)
 }
 
-// words reads on in the words of a multibulk, as command does.
+// bulks continues parsing the arguments of a multibulk. It returns the same values as command.
 func (p *Parser) bulks(b []byte, lim *Limits) (int, *ProtocolError) {
 	for p.remaining > 0 {
 		if !p.inBulk {
@@ -182,8 +183,7 @@ func (p *Parser) bulks(b []byte, lim *Limits) (int, *ProtocolError) {
 	return size, nil
 }
 
-// multibulkHeader reads the count line and moves pos past it; pos stays 0 while the
-// line is unfinished.
+// multibulkHeader parses the count line and advances pos past it. pos stays 0 while the line is incomplete.
 func (p *Parser) multibulkHeader(b []byte, lim *Limits) *ProtocolError {
 	count, next, ok, err := p.length(b, '*', lim, ErrMultibulkHeader)
 	if next == 0 {
@@ -200,7 +200,7 @@ func (p *Parser) multibulkHeader(b []byte, lim *Limits) *ProtocolError {
 	return nil
 }
 
-// bulkHeader reads the length line at pos; inBulk stays false while it is unfinished.
+// bulkHeader parses the length line at pos. inBulk stays false while the line is incomplete.
 func (p *Parser) bulkHeader(b []byte, lim *Limits) *ProtocolError {
 	length, next, ok, err := p.length(b, '$', lim, ErrBulkHeader)
 	if next == 0 {
@@ -220,9 +220,8 @@ func (p *Parser) bulkHeader(b []byte, lim *Limits) *ProtocolError {
 	return nil
 }
 
-// bulkBody takes the bulk at pos and reports whether all of it had arrived. Every
-// comparison subtracts on the side of what has arrived: an announced length can be so
-// large that adding to it wraps.
+// bulkBody consumes the bulk at pos and reports whether it had arrived completely. The comparisons never add to the
+// announced length, because it can be large enough to overflow.
 func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
 	maxQuery := lim.MaxQuery - p.detachedSize
 	tooLong := p.bulk > maxQuery-int64(p.pos)-bulkTrailer
@@ -240,10 +239,9 @@ func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
 	return true, nil
 }
 
-// length reads the number after the type byte of the header line at pos. next is the
-// offset after the line, 0 while it is unfinished; ok tells whether it is a number.
-// Redis finds the line's end before it looks at the type, so a line of another type
-// than kind ends as any other, and the caller judges the type.
+// length parses the number after the type byte of the header line at pos. next is the offset after the line, or 0 if
+// the line is incomplete, and ok reports whether the number is valid. The caller must check the type byte, because
+// Redis looks for the end of the line before it checks the type.
 func (p *Parser) length(b []byte, kind byte, lim *Limits, tooLong *ProtocolError) (v int64, next int, ok bool, err *ProtocolError) {
 	if p.pos < len(b) && b[p.pos] == kind {
 		if v, next := shortLength(b, p.pos+1); next > 0 {
@@ -255,13 +253,13 @@ func (p *Parser) length(b []byte, kind byte, lim *Limits, tooLong *ProtocolError
 		return 0, 0, false, err
 	}
 	line := b[p.pos : p.pos+end]
-	v, ok = parseInt(line[min(1, end):]) // a line that is empty lacks even its type byte
+	v, ok = parseInt(line[min(1, end):]) // an empty line has no type byte
 	return v, p.pos + end + 2, ok, nil
 }
 
-// lineEnd finds the byte that ends the line, or answers -1. It remembers how far it
-// looked. Redis searches with strchr: a NUL hides the end, so such a line only grows
-// until it is too long.
+// lineEnd returns the index of the line's terminator, or -1 if there is none yet. It remembers how far it has searched.
+// Redis searches with strchr, which stops at a NUL, so a line that contains one never ends and eventually exceeds the
+// limit.
 func (p *Parser) lineEnd(line []byte, end byte, maxLen int, tooLong *ProtocolError) (int, *ProtocolError) {
 	window := line
 	if len(line) > maxLen {
@@ -285,18 +283,18 @@ func (p *Parser) lineEnd(line []byte, end byte, maxLen int, tooLong *ProtocolErr
 	return -1, nil
 }
 
-// advance makes pos the start of the next line or bulk.
+// advance moves pos to the start of the next line or bulk.
 func (p *Parser) advance(pos int) {
 	p.pos, p.scanned, p.nul = pos, 0, false
 }
 
-// rewind makes pos the start of the next command.
+// resetPos resets pos for the next command.
 func (p *Parser) resetPos() {
 	p.advance(0)
 }
 
-// arguments turns the spans of a complete command at b into arguments. Their capacity ends
-// with them, so appending to one cannot reach the next.
+// arguments converts the spans of the complete command at b into arguments. Each argument's capacity equals its length,
+// so appending to one cannot overwrite the next.
 func (p *Parser) arguments(b []byte) [][]byte {
 	args := slices.Grow(p.args[:0], len(p.detachedArgs)+len(p.spans))
 	if p.detached {
@@ -309,15 +307,15 @@ func (p *Parser) arguments(b []byte) [][]byte {
 	return p.setArgs(args)
 }
 
-// keep makes args what Next returns.
+// setArgs records args as the result of Next.
 func (p *Parser) setArgs(args [][]byte) [][]byte {
 	p.args = args
 	p.used = max(p.used, len(args))
 	return args
 }
 
-// releaseArgs forgets the caller's buffer and gives back the storage of a large command.
-// The spans of a large command in progress stay.
+// releaseArgs drops all references to the caller's buffer and frees the storage of a large command. It keeps the spans
+// of a large command that is still in progress.
 func (p *Parser) releaseArgs() {
 	clear(p.args[:p.used])
 	p.args, p.used = p.args[:0], 0

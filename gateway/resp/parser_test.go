@@ -23,7 +23,7 @@ func TestCasesAgainstModel(t *testing.T) {
 	}
 }
 
-// longestCut is the longest stream that is cut at every place, which costs its square.
+// longestCut is the length of the longest stream that is split at every offset, which takes quadratic time.
 const longestCut = 400
 
 func TestSplitAtEveryByte(t *testing.T) {
@@ -34,15 +34,15 @@ func TestSplitAtEveryByte(t *testing.T) {
 		}
 		lim := c.limits()
 		want := model(stream, &lim)
-		diff(t, c.String()+", one byte a call", feed(stream, &lim, everyByte(stream)...), want)
+		diff(t, c.String()+", byte by byte", feed(stream, &lim, everyByte(stream)...), want)
 		for cut := range stream {
-			diff(t, c.String()+", cut at "+strconv.Itoa(cut), feed(stream, &lim, cut), want)
+			diff(t, c.String()+", split at "+strconv.Itoa(cut), feed(stream, &lim, cut), want)
 			diff(t, c.String()+", truncated at "+strconv.Itoa(cut), feed(stream[:cut], &lim), model(stream[:cut], &lim))
 		}
 	}
 }
 
-// grow feeds one byte a call from a buffer that is never moved.
+// grow feeds the stream one byte per call, from a buffer that never moves.
 func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, each func(held int)) (o outcome) {
 	t.Helper()
 	from := 0
@@ -59,7 +59,7 @@ func grow(t *testing.T, p *Parser, stream []byte, lim *Limits, each func(held in
 	return o
 }
 
-// A parser that began a command, or a line, again at each call would need 10^11 steps.
+// Parsing must take linear time. A parser that restarted a command or line on every call would need 10^11 steps here.
 func TestLongCommandsByteByByte(t *testing.T) {
 	many := make([]string, 40_000)
 	for i := range many {
@@ -76,13 +76,12 @@ func TestLongCommandsByteByByte(t *testing.T) {
 		got := grow(t, &p, bytes.Clone(stream), &lim, func(int) {})
 		want := feed(stream, &lim)
 		if got.String() != want.String() {
-			t.Errorf("%s: differs byte by byte", name)
+			t.Errorf("%s: the result differs when fed byte by byte", name)
 		}
 	}
 }
 
-// What was searched once is not searched again: the parser remembers all but the last
-// byte of an unfinished line.
+// No byte is searched twice. The parser remembers having scanned all but the last byte of an incomplete line.
 func TestUnfinishedLineIsSearchedOnce(t *testing.T) {
 	lim := DefaultLimits()
 	for _, line := range []string{"PING ", "*1", "*2\r\n$4\r\nPING\r\n$1"} {
@@ -113,7 +112,7 @@ func TestQueryLimit(t *testing.T) {
 			}
 		}
 		if o := feed(stream[:1000], &lim); o.err != "" || o.rest != 1000 {
-			t.Errorf("%s, 1000 bytes of it: %v", name, o)
+			t.Errorf("%s, first 1000 bytes: %v", name, o)
 		}
 	}
 	two := slices.Concat(fits, fits)
@@ -124,7 +123,7 @@ func TestQueryLimit(t *testing.T) {
 	}
 }
 
-// An announced length near the end of int64 does not wrap past the limit.
+// An announced length close to math.MaxInt64 does not bypass the limit by overflowing.
 func TestQueryLimitDoesNotWrap(t *testing.T) {
 	lim := Limits{MaxArgs: 10, MaxBulk: math.MaxInt64, MaxInline: 100, MaxQuery: 1000}
 	for _, n := range []int64{math.MaxInt64, math.MaxInt64 - 20, math.MaxInt64 - 1000} {
@@ -136,7 +135,7 @@ func TestQueryLimitDoesNotWrap(t *testing.T) {
 	}
 }
 
-// A bulk over the limit is refused when all of it is there, too.
+// A bulk over the limit is rejected even if it has arrived completely.
 func TestCompleteBulkOverLimit(t *testing.T) {
 	lim := DefaultLimits()
 	lim.MaxBulk = 100
@@ -144,7 +143,7 @@ func TestCompleteBulkOverLimit(t *testing.T) {
 		stream := encode("ECHO", strings.Repeat("x", length))
 		for cut := range stream {
 			if o := feed(stream, &lim, cut); o.err != want {
-				t.Errorf("%d bytes, cut at %d: %v", length, cut, o)
+				t.Errorf("%d bytes, split at %d: %v", length, cut, o)
 			}
 		}
 	}
@@ -171,14 +170,14 @@ func TestLimitsAreReadAtEachHeader(t *testing.T) {
 	}
 	lim.MaxBulk = 1999
 	if _, _, err := p.Next(stream, &lim); err != ErrBulkLength {
-		t.Errorf("%v for the bulk announced after the limit fell", err)
+		t.Errorf("got %v for a bulk announced after the limit was lowered", err)
 	}
 	if p.spans[1] != (span{len("*3\r\n$4\r\nECHO\r\n$2000\r\n"), 2000 + len("*3\r\n$4\r\nECHO\r\n$2000\r\n")}) {
-		t.Errorf("the bulk announced before was not taken: %v", p.spans)
+		t.Errorf("the bulk announced before the limit was lowered was not parsed: %v", p.spans)
 	}
 }
 
-// A line limit that falls below what was already searched is an error, not a panic.
+// Lowering the line limit below the length already scanned causes an error, not a panic.
 func TestLoweringInlineLimit(t *testing.T) {
 	lim := DefaultLimits()
 	var p Parser
@@ -217,7 +216,7 @@ func TestResetInTheMiddle(t *testing.T) {
 		}
 		p.Reset()
 		if args, n, err := p.Next([]byte("PING\r\n"), &lim); err != nil || n != 6 || len(args) != 1 {
-			t.Fatalf("cut at %d: %q %d %v", cut, args, n, err)
+			t.Fatalf("split at %d: %q %d %v", cut, args, n, err)
 		}
 	}
 }
@@ -230,7 +229,7 @@ func TestLostBytesPanic(t *testing.T) {
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a caller that lost bytes went unnoticed")
+			t.Error("Next did not panic when the caller dropped bytes")
 		}
 	}()
 	_, _, _ = p.Next([]byte("$3\r\n"), &lim)
@@ -252,7 +251,7 @@ func TestIsCrossProtocol(t *testing.T) {
 		"host": false, "posts": false, "": false, "ping": false, "hosts": false,
 	} {
 		if IsCrossProtocol([]byte(name)) != want {
-			t.Errorf("%q: not %v", name, want)
+			t.Errorf("%q: want %v", name, want)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// smallLimits are low enough for short streams to reach all of them.
+// smallLimits returns limits that are low enough for short streams to reach all of them.
 func smallLimits(unauth bool) Limits {
 	return Limits{MaxArgs: 20, MaxBulk: 40, MaxInline: 50, MaxQuery: 300, Unauthenticated: unauth}
 }
@@ -18,7 +18,7 @@ func drawCuts(t *rapid.T, length int) []int {
 	return cuts
 }
 
-// Any stream of valid commands comes out as it went in, however it is cut.
+// Any stream of valid commands round-trips, however it is split.
 func TestValidStreamsWithAnySplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		arg := rapid.StringMatching(`[\x00-\xff]{0,20}|[a-z]{0,3}|x{90,110}`)
@@ -36,7 +36,7 @@ func TestValidStreamsWithAnySplit(t *testing.T) {
 	})
 }
 
-// Any stream at all means the same in any cut, and what the model says.
+// Any stream, valid or not, parses as the model says, however it is split.
 func TestAnyStreamWithAnySplit(t *testing.T) {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{

@@ -22,11 +22,11 @@ var rewrite = flag.Bool("rewrite", false, "record testdata/redis-7.0.15.txt from
 const (
 	recordedPath = "testdata/redis-7.0.15.txt"
 	password     = "secret"
-	// patience bounds a wait for redis-server; only a failing test reaches it.
+	// redisTimeout bounds waits for redis-server. Only a failing test reaches it.
 	redisTimeout = 10 * time.Second
 )
 
-// exchange is what a server sent, and whether it closed the connection by itself.
+// exchange is a server's reply, and whether the server then closed the connection.
 type exchange struct {
 	reply  string
 	closed bool
@@ -34,8 +34,8 @@ type exchange struct {
 
 func (x exchange) String() string { return fmt.Sprintf("%+.300q closed=%v", x.reply, x.closed) }
 
-// answer is redis-server's reply to a command. known is false for commands whose reply
-// the tests do not predict.
+// predictReply returns redis-server's reply to a command. known is false for commands whose reply the tests do not
+// predict.
 func predictReply(args []string, unauth bool) (reply string, closes, known bool) {
 	name := strings.ToUpper(args[0])
 	if IsCrossProtocol([]byte(args[0])) {
@@ -59,7 +59,7 @@ func predictReply(args []string, unauth bool) (reply string, closes, known bool)
 	return "", false, false
 }
 
-// expect is the exchange that the parser's outcome amounts to.
+// predictExchange returns the exchange that corresponds to the parser's outcome.
 func predictExchange(o outcome, unauth bool) (x exchange, known bool) {
 	for _, c := range o.commands {
 		reply, closes, known := predictReply(c, unauth)
@@ -100,7 +100,7 @@ func readRecorded(t *testing.T) map[string]exchange {
 	return recorded
 }
 
-// Long runs of one letter are recorded as {letter*count}.
+// fold abbreviates long runs of one letter as {letter*count} for recording.
 func fold(s string) string {
 	for _, letter := range []string{"x", "a"} {
 		for _, n := range []int{300_000, MaxInlineSize - 5, UnauthMaxBulk} {
@@ -139,7 +139,7 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-// redisServer is a live redis-server; locked has a password.
+// redisServer holds the addresses of two live redis-servers. The locked one requires a password.
 type redisServer struct{ open, locked string }
 
 func startRedis(t *testing.T) *redisServer {
@@ -183,12 +183,12 @@ func startOne(t *testing.T, path string, args ...string) (addr string) {
 			return addr
 		}
 	}
-	t.Fatal("redis-server ended before it was ready")
+	t.Fatal("redis-server exited before it was ready")
 	return ""
 }
 
-// send gives the stream to the server and collects what it says. A server that is
-// expected to close must do so by itself; any other sees the end of the stream.
+// send writes the stream to the server and collects its reply. If expectClose is set, the server must close the
+// connection on its own. Otherwise the client half-closes it.
 func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x exchange) {
 	t.Helper()
 	addr := r.open
@@ -204,7 +204,7 @@ func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		// A server that closes early makes this fail, which the reply tells.
+		// The write fails if the server closes early, which the reply reveals.
 		_, _ = io.WriteString(conn, in)
 		if !expectClose {
 			_ = conn.(*net.TCPConn).CloseWrite()
@@ -240,7 +240,7 @@ func TestLiveRecorded(t *testing.T) {
 	}
 }
 
-// TestLiveMutated compares on streams with a few bytes changed at random.
+// TestLiveMutated compares the parser with redis-server on randomly corrupted streams.
 func TestLiveMutated(t *testing.T) {
 	const streams, leastCompared = 400, 150
 	server := startRedis(t)
@@ -263,7 +263,7 @@ func TestLiveMutated(t *testing.T) {
 	}
 }
 
-// mutated is a stream of commands that answer knows, slightly damaged.
+// mutated returns a slightly corrupted stream of commands that predictReply knows.
 func mutated(rng *rand.Rand) string {
 	commands := []string{
 		ping, "PING\r\n", "*0\r\n", "\r\n", enc("ECHO", "abc"), `ECHO "a\x41 \n"` + "\r\n",

@@ -1,15 +1,15 @@
 // Package snapshot is the only writer of cluster-wide snapshots. SAVE, BGSAVE, save points, shutdown, backups and the
 // full sync of a downstream Redis server all obtain a Snapshot here and write it with Snapshot.WriteRDB.
 //
-// A snapshot shows the keys and the function libraries at a single point in time, called its moment. It is taken while
-// the cluster serves, in three steps:
+// A snapshot holds the keys and the function libraries at a single point in time, called the cut. It is taken while the
+// cluster is online, in three steps:
 //
-//  1. Every primary scans its shards (source.go). The node that takes the snapshot collects the resulting operations in
-//     a temporary file. A scan that has passed all keys continues with the changes to them.
+//  1. Every primary scans its shards (see source). The node that takes the snapshot collects the resulting operations
+//     in a temporary file. A scan that has visited all keys continues with the changes to them.
 //  2. One transaction locks all keys of all shards, so that no other transaction is half applied, and ends the scans.
-//     This is the moment. Clients wait for about two round trips.
-//  3. One shard at a time is rebuilt in memory from its operations and written as RDB (write.go).
+//     This is the cut. Clients wait for about two round trips.
+//  3. One shard at a time is rebuilt in memory from its operations and written as RDB.
 //
 // The last node of a cluster has sealed its shards when it shuts down. They cannot change, so steps 1 and 2 are
-// unnecessary and the shards are read in place (Sealed).
+// unnecessary and the shards are read in place (see Service.Sealed).
 package snapshot

@@ -11,34 +11,35 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// topic is that of questions to sources. A question is a request and the name of a snapshot. An answer is a piece: one of the
-// bytes below, and content.
+// topic is the peer topic for requests to sources. A message is a request byte followed by the name of a snapshot. A
+// response is a chunk: one of the chunk kinds below, followed by its content.
 const topic peer.Topic = 'X'
 
 type request byte
 
 const (
-	reqSnapshot request = iota // begin to walk over your shards
-	reqStream                  // the same, and keep your feed from the moment on
-	reqCopy                    // 1 if the walks have passed all keys, else 0; then their next operations, see appendOps
-	reqCutState                // the state at the moment besides the keys, see source.appendMoment
-	reqFeed                    // the entries since the last time
-	reqMore                    // the next piece of the last answer
+	reqSnapshot request = iota // start scanning the node's shards
+	reqStream                  // the same, and also start the change feed at the cut
+	// Returns 1 if all scans have visited every key, else 0, followed by their next operations; see appendOps.
+	reqCopy
+	reqCutState // returns the state at the cut other than the keys; see source.appendCutState
+	reqFeed     // returns the feed entries since the previous request
+	reqMore     // returns the next chunk of the previous response
 	reqEnd
 )
 
 const (
 	chunkLast = iota
 	chunkMore
-	chunkFailed // the content says why
+	chunkFailed // the content is the error message
 )
 
-// maxPiece is how many bytes a piece has at most.
+// maxChunk is the maximum size of a chunk in bytes.
 const maxChunk = 1 << 20
 
-var errMalformed = errors.New("malformed message about a snapshot")
+var errMalformed = errors.New("malformed snapshot message")
 
-// hear answers a question of another node. It is called on an event loop.
+// handlePeerMessage handles a request from another node. It is called on an event loop.
 func (x *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 	if respond == nil || len(content) != 1+nameLength {
 		return errMalformed
@@ -52,7 +53,7 @@ func (x *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, res
 
 func failureChunk(err error) []byte { return append([]byte{chunkFailed}, err.Error()...) }
 
-// answer returns the next piece for a question.
+// handleRequest executes a request and returns the next chunk of its response.
 func (x *Service) handleRequest(req request, name string) []byte {
 	if req == reqSnapshot || req == reqStream {
 		if err := x.startSource(name, req == reqStream); err != nil {
@@ -69,22 +70,22 @@ func (x *Service) handleRequest(req request, name string) []byte {
 	return s.handleRequest(req)
 }
 
-// Sources are the parts that the nodes have in one snapshot, and in the change feeds that may follow it.
+// Sources is a handle to the nodes' parts in one snapshot, and in the change feeds that may follow it.
 type Sources struct {
 	x     *Service
 	name  string
-	topo  *topology.Topology // when they began
+	topo  *topology.Topology // the topology when the snapshot started
 	nodes []topology.MemberNumber
 }
 
-// ask asks all sources at the same time, and returns their answers.
+// requestAll sends a request to all sources concurrently and returns their responses.
 func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error) {
 	responses, errs := make([][]byte, len(s.nodes)), make([]error, len(s.nodes))
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
 		all.Go(func() {
 			if responses[i], errs[i] = s.requestOne(ctx, node, req); errs[i] != nil && node != s.topo.Self {
-				errs[i] = fmt.Errorf("a part is missing: %w (node %d)", errs[i], node)
+				errs[i] = fmt.Errorf("cannot read part of the snapshot: %w (node %d)", errs[i], node)
 			}
 		})
 	}
@@ -112,9 +113,10 @@ func (s *Sources) requestOne(ctx context.Context, node topology.MemberNumber, re
 	}
 }
 
-var errFenced = errors.New("this node has lost touch with the cluster")
+var errFenced = errors.New("this node has lost quorum")
 
-// moved returns an error if a shard may have another owner by now. Its former owner need not know of that.
+// checkUnmoved returns an error if any shard may have changed its primary. The former primary may not know about the
+// change.
 func (s *Sources) checkUnmoved() error {
 	if s.x.srv.Fenced() {
 		return errFenced
@@ -122,7 +124,7 @@ func (s *Sources) checkUnmoved() error {
 	if now := s.x.srv.Env.Topology.Load(); now != s.topo {
 		for i := range now.Assignments {
 			if now.Assignments[i].Epoch != s.topo.Assignments[i].Epoch {
-				return fmt.Errorf("shard %d has another owner", i)
+				return fmt.Errorf("shard %d has a new primary", i)
 			}
 		}
 	}
@@ -132,9 +134,9 @@ func (s *Sources) checkUnmoved() error {
 // Nodes returns the number of nodes that take part.
 func (s *Sources) Nodes() int { return len(s.nodes) }
 
-// Feeds returns the entries that each node's change feed has gained since the last call, or since the moment. It fails
-// if a shard has moved or a node does not answer.
+// Feeds returns the entries that each node's change feed has gained since the last call, or since the cut. It fails if
+// a shard has moved or a node does not respond.
 func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.requestAll(ctx, reqFeed) }
 
-// Close ends the sources. A source that does not receive the request ends after sourceIdle.
+// Close closes the sources. A source that does not receive the request closes itself after sourceIdleTimeout.
 func (s *Sources) Close() { s.x.spawn(func() { _, _ = s.requestAll(s.x.ctx, reqEnd) }) }

@@ -17,12 +17,12 @@ type Service struct {
 	srv          *session.Server
 	redisVersion string // for the header of RDB files
 	feed         feed.Feed
-	ctx          context.Context // ends with the node
+	ctx          context.Context // cancelled when the node stops
 	cancel       context.CancelFunc
 	running      sync.WaitGroup
 
 	mu      sync.Mutex
-	sources map[string]*source // by the names of their snapshots
+	sources map[string]*source // by snapshot name
 }
 
 // New returns the Service of a server whose peer connections are not open yet. The caller must call Stop.

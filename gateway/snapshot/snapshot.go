@@ -18,10 +18,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// Programs are the commands of this package that span shards.
+// Programs lists the commands of this package that span shards.
 var Programs = []saga.Command{{Spec: &snapshotSpec, Run: takeCut}}
 
-// ~snapshot <name> is the moment. It replies OK or an error.
+// snapshotSpec describes ~snapshot <name>, which takes the cut. It replies with OK or an error.
 var snapshotSpec = command.Spec{
 	Name: "~snapshot", Number: 592, Group: command.GroupServer, Arity: 2,
 	Flags: command.ReadOnly | command.Internal, Route: command.RouteBroadcast,
@@ -36,21 +36,21 @@ func takeCut(t *saga.Tx) {
 		t.Do(steps)
 		return steps
 	}
-	everywhere("~census", t.Args[:1]) // for the locks: no walk may end before all are held
+	everywhere("~census", t.Args[:1]) // acquire all locks first, because no scan may end before all are held
 	for i, s := range everywhere("~moment", t.Args) {
 		if v, _ := reply.Parse(s.Reply); v.Int != 1 {
-			t.Out.Error(reply.Error(fmt.Sprintf("shard %d has moved meanwhile", i)))
+			t.Out.Error(reply.Error(fmt.Sprintf("shard %d moved during the snapshot", i)))
 			return
 		}
 	}
 	t.Out.OK()
 }
 
-// idleWalk is the pause between two looks at walks that have little to tell.
+// idleScanDelay is the pause between two polls of scans that returned little data.
 const idleScanDelay = 2 * time.Millisecond
 
 const (
-	// maxAttempts is how often a snapshot is attempted while a node does not answer, which covers a failover.
+	// maxAttempts is the number of attempts while a node is unresponsive. It is enough to outlast a failover.
 	maxAttempts = 8
 	// maxAttemptsWhileMoving is the limit while shards are being moved, because a rebalance consists of many moves and
 	// each of them invalidates the attempt in progress.
@@ -60,13 +60,13 @@ const (
 )
 
 // UnavailableError reports that a snapshot failed because of the state of the cluster, such as a shard that moved or a
-// node that did not answer, and not because of this node's disk.
+// node that did not respond, and not because of this node's disk.
 type UnavailableError struct{ Cause error }
 
 func (e UnavailableError) Error() string { return e.Cause.Error() }
 func (e UnavailableError) Unwrap() error { return e.Cause }
 
-// Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over meanwhile.
+// Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over during the snapshot.
 func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
 	snap, sources, err := x.retry(ctx, reqSnapshot)
 	if err == nil {
@@ -75,7 +75,7 @@ func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
 	return snap, err
 }
 
-// TakeAndFollow is like Take, but also returns the sources of all changes after the moment. The caller must close them.
+// TakeAndFollow is like Take, but also returns the sources of all changes after the cut. The caller must close them.
 func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
 	return x.retry(ctx, reqStream)
 }
@@ -125,7 +125,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 	if err != nil {
 		snap.Close()
 		s.Close()
-		if ctx.Err() == nil && !errors.As(err, new(*fs.PathError)) { // Errors of the temporary file are PathErrors.
+		if ctx.Err() == nil && !errors.As(err, new(*fs.PathError)) { // Errors from the temporary file are PathErrors.
 			err = UnavailableError{err}
 		}
 		return nil, nil, err
@@ -133,11 +133,11 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 	return snap, s, nil
 }
 
-// readMoment sets the change counter and the function libraries of a snapshot whose moment has passed.
+// readCutState sets the change counter and the function libraries of a snapshot whose cut has been taken.
 //
 // Libraries change through the catalog, not under the shards' locks, so nodes may have seen different versions at the
-// moment. The newest one is correct, because keys in the snapshot may have been written by its functions, and because
-// no write can complete between its arrival and the release of the locks.
+// cut. The newest one is correct, because keys in the snapshot may have been written by its functions, and because no
+// write can complete between its arrival and the release of the locks.
 func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
 	responses, err := s.requestAll(ctx, reqCutState)
 	if err != nil {
@@ -181,7 +181,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	return err
 }
 
-// copy fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
+// copyNext fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
 func (s *Sources) copyNext(ctx context.Context, into *dump.Spool) (passed bool, err error) {
 	responses, err := s.requestAll(ctx, reqCopy)
 	if err != nil {

@@ -17,38 +17,38 @@ import (
 )
 
 const (
-	// maxSources is in how many snapshots and streams a node takes part at once.
+	// maxSources is the number of snapshots and streams that a node can take part in at once.
 	maxSources = 32
-	// sourceIdle is after what time a source ends that nobody asks any more.
+	// sourceIdleTimeout is how long a source stays open without receiving a request.
 	sourceIdleTimeout = 15 * time.Second
-	// walkChunk is about how many bytes of a shard are copied at a time, which takes about 100 µs.
+	// scanChunk is roughly the number of bytes copied from a shard at a time, which takes about 100 µs.
 	scanChunk = 64 << 10
 )
 
 var (
-	errClosed         = errors.New("its node has ended it")
-	errTooManySources = fmt.Errorf("a cluster serves at most %d replicas and snapshots at once", maxSources)
+	errClosed         = errors.New("the node has closed its part of the snapshot")
+	errTooManySources = fmt.Errorf("a cluster supports at most %d concurrent downstream servers and snapshots", maxSources)
 )
 
 // source is a node's part in a snapshot, and in the stream that follows it.
 type source struct {
 	x      *Service
-	reader func() *feed.Reader // the first call begins to read; nil: no stream follows
+	reader func() *feed.Reader // the first call starts reading; nil if no stream follows
 	cancel context.CancelFunc
 	idle   *time.Timer
 
-	mu     sync.Mutex // is held while a question is answered
+	mu     sync.Mutex // held while a request is handled
 	scans  []*shardScan
-	unsent []byte // of the last answer
+	unsent []byte // the remainder of the last response
 	closed bool
 }
 
-// walk copies one shard. Its fields belong to the owner of the shard's mailbox.
+// shardScan copies one shard. Its fields are guarded by the shard's mailbox lock.
 type shardScan struct {
 	shard    *shard.Handle
-	active   *engine.SnapshotScan // nil after the moment
-	finalOps []byte               // the last operations, as of the moment
-	// changes and functions are the shard's change counter and the node's libraries at the moment.
+	active   *engine.SnapshotScan // nil after the cut
+	finalOps []byte               // the last operations, as of the cut
+	// changes and functions are the shard's change counter and the node's function libraries at the cut.
 	changes   uint64
 	functions *script.Functions
 }
@@ -84,7 +84,8 @@ func (x *Service) startSource(name string, streams bool) error {
 	return nil
 }
 
-// reached ends a walk and begins the shard's feed. It runs on the shard, while one saga has locked all keys of the cluster.
+// finishScan ends a scan and starts the shard's feed. It runs on the shard while one saga holds locks on all keys of
+// the cluster.
 func (s *source) finishScan(w *shardScan, e *engine.Engine) (exact bool) {
 	exact = !w.active.Invalidated() && w.active.Finish(func(ops []byte) { w.finalOps = append(w.finalOps, ops...) })
 	w.active.End()
@@ -98,7 +99,7 @@ func (s *source) finishScan(w *shardScan, e *engine.Engine) (exact bool) {
 	return exact
 }
 
-// answer returns the next piece for a question.
+// handleRequest executes a request and returns the next chunk of its response.
 func (s *source) handleRequest(req request) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +131,7 @@ func (s *source) handleRequest(req request) []byte {
 	return chunk
 }
 
-// copy answers askCopy.
+// nextOps builds the response to reqCopy.
 func (s *source) nextOps() (response []byte, err error) {
 	response = []byte{1}
 	for _, w := range s.scans {
@@ -152,11 +153,11 @@ func (s *source) nextOps() (response []byte, err error) {
 	return response, err
 }
 
-// momentHead is the length of the two numbers with which the answer to askMoment begins.
+// cutStateHeaderSize is the size of the two numbers at the start of the response to reqCutState.
 const cutStateHeaderSize = 16
 
-// appendMoment appends the answer to askMoment: the sum of the shards' change counters and the version of the newest
-// function libraries that a shard saw at the moment, 8 bytes each and little endian, followed by those libraries.
+// appendCutState appends the response to reqCutState: the sum of the shards' change counters and the version of the
+// newest function libraries that a shard saw at the cut, each as 8 little-endian bytes, followed by those libraries.
 func (s *source) appendCutState(dst []byte) []byte {
 	changes, newest := uint64(0), &script.Functions{}
 	for _, w := range s.scans {
@@ -170,7 +171,8 @@ func (s *source) appendCutState(dst []byte) []byte {
 	return append(dst, rdb.LibrariesPayload(newest.Codes())...)
 }
 
-// opsHead is what stands before operations: their shard (2 bytes) and their length (8), little endian.
+// opsHeaderSize is the size of the header before a block of operations: the shard (2 bytes) and the length (8 bytes),
+// both little-endian.
 const opsHeaderSize = 10
 
 func appendOps(dst []byte, index int, ops []byte) []byte {
@@ -181,7 +183,7 @@ func appendOps(dst []byte, index int, ops []byte) []byte {
 	return append(binary.LittleEndian.AppendUint64(dst, uint64(len(ops))), ops...)
 }
 
-// eachOps reads what appendOps has written.
+// eachOps calls f for each block that appendOps wrote.
 func eachOps(b []byte, f func(index int, ops []byte) error) error {
 	for len(b) > 0 {
 		if len(b) < opsHeaderSize || binary.LittleEndian.Uint64(b[2:]) > uint64(len(b)-opsHeaderSize) {
@@ -196,7 +198,7 @@ func eachOps(b []byte, f func(index int, ops []byte) error) error {
 	return nil
 }
 
-// end ends the walks, and the shards' feeds unless another source reads them.
+// close stops the scans. It also stops the shards' feeds, unless another source reads them.
 func (s *source) close(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -47,7 +47,7 @@ func (s *Snapshot) Close() {
 	}
 }
 
-// WriteOptions are the options of WriteRDB.
+// WriteOptions holds the options of WriteRDB.
 type WriteOptions struct {
 	// NoKeys writes only the function libraries.
 	NoKeys bool

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// CPUTimes returns the processor time that the node has used, as Go estimates it.
+// CPUTimes returns the CPU time that the process has used, as estimated by the Go runtime.
 func CPUTimes() (system, user time.Duration) {
 	s := []metrics.Sample{{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/cpu/classes/user:cpu-seconds"}}
 	metrics.Read(s)

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CPUTimes returns the processor time that the node has used.
+// CPUTimes returns the CPU time that the process has used.
 func CPUTimes() (system, user time.Duration) {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

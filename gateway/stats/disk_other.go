@@ -2,5 +2,5 @@
 
 package stats
 
-// DiskUsed returns 0, as this system does not tell how full a disk is.
+// DiskUsed returns 0, because disk usage is not available on this platform.
 func DiskUsed(string) float64 { return 0 }

@@ -4,7 +4,8 @@ package stats
 
 import "golang.org/x/sys/unix"
 
-// DiskUsed returns which part of a folder's file system is used, from 0 to 1, as df does. It is 0 if the system does not tell.
+// DiskUsed returns the used fraction of a directory's file system, from 0 to 1, computed as df does. It returns 0 if
+// the usage is unavailable.
 func DiskUsed(dir string) float64 {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil {

@@ -5,30 +5,30 @@ import (
 	"sync"
 )
 
-// Spans are the resolutions that history is kept in: the seconds of each moment, and how many moments.
+// Resolutions lists the resolutions at which history is kept: the seconds per sample, and the number of samples.
 var Resolutions = [...]struct{ Step, Moments int64 }{
 	{1, 600},       // 10 minutes
 	{10, 2160},     // 6 hours
 	{60, 7 * 1440}, // 7 days
 }
 
-// History has a node's moments, in each resolution: 2.5 MB after a week. Its methods may be called from any goroutine.
+// History holds a node's samples at each resolution, which takes 2.5 MB after a week. It is safe for concurrent use.
 type History struct {
 	mu             sync.Mutex
 	windows        [len(Resolutions)]window
 	baseline       *Baseline
-	baselineMinute int64 // the minute in which usual was found
+	baselineMinute int64 // the minute in which baseline was computed
 }
 
-// span has moments that follow each other without a gap.
+// window holds consecutive samples of one resolution.
 type window struct {
-	first   int64 // the time of the first moment, in steps since 1970
+	first   int64 // time of the first sample, in steps since the Unix epoch
 	samples []Sample
-	sum     Sample // of the seconds that are to become the next one
+	sum     Sample // accumulates the seconds of the next sample
 	seconds float32
 }
 
-// Add adds what was measured in a second, in Unix time. Seconds of which nothing is known are empty.
+// Add records the sample for a second, given in Unix time. Skipped seconds get empty samples.
 func (h *History) Add(second int64, m *Sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -53,24 +53,25 @@ func (s *window) put(at int64, m *Sample, limit int64) {
 		s.first, s.samples, next = at, s.samples[:0], at
 	}
 	if at < next {
-		return // the clock was set back: what was measured first stays
+		return // the clock went backwards; keep the earlier sample
 	}
 	s.samples = append(s.samples, make([]Sample, at-next)...)
 	s.samples = append(s.samples, *m)
-	if over := int64(len(s.samples)) - limit; over > limit/8 { // not at each, as the rest is copied
+	if over := int64(len(s.samples)) - limit; over > limit/8 { // trim in batches, because trimming copies the rest
 		s.samples = slices.Delete(s.samples, 0, int(over))
 		s.first += over
 	}
 }
 
-// Series are moments of one resolution that follow each other.
+// Series is a sequence of consecutive samples at one resolution.
 type Series struct {
 	Step    int64 // in seconds
-	From    int64 // Unix time of the first moment
+	From    int64 // Unix time of the first sample
 	Samples []Sample
 }
 
-// Since returns the moments of a resolution (an index of Spans) from a Unix time on, at most as many as Spans says.
+// Since returns the samples from the Unix time from onward. resolution is an index into Resolutions, which also limits
+// the number of samples.
 func (h *History) Since(resolution int, from int64) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,7 +81,7 @@ func (h *History) Since(resolution int, from int64) Series {
 	return Series{Step: of.Step, From: (s.first + skip) * of.Step, Samples: slices.Clone(s.samples[skip:])}
 }
 
-// Last returns the latest moment, nil if there is none.
+// Last returns the latest sample, or nil if there is none.
 func (s *Series) Last() *Sample {
 	if len(s.Samples) == 0 {
 		return nil
@@ -88,7 +89,7 @@ func (s *Series) Last() *Sample {
 	return &s.Samples[len(s.Samples)-1]
 }
 
-// Add adds what another node has measured at the same times.
+// Add adds another node's series to s, matching samples by time.
 func (s *Series) Add(other *Series) {
 	if len(other.Samples) == 0 {
 		return

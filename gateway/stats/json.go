@@ -5,13 +5,14 @@ import (
 	"math"
 )
 
-// seriesJSON is what programs see of a Series. Names stay.
+// seriesJSON is the JSON form of a Series. Its field names are a stable interface.
 type seriesJSON struct {
-	Step int64 `json:"step"` // seconds of each moment
-	From int64 `json:"from"` // Unix time of the first
-	// Values has a list for each measure, with a value for each moment.
+	Step int64 `json:"step"` // seconds per sample
+	From int64 `json:"from"` // Unix time of the first sample
+	// Values holds, for each metric, one value per sample.
 	Values map[string][]float32 `json:"values"`
-	// Took has for each moment pairs: a class of durations (its index, see Until), and how many commands were in it.
+	// Latency holds, for each sample, pairs of a bucket index (see BucketUpperBound) and the number of commands in that
+	// bucket.
 	Latency [][]uint32 `json:"took"`
 }
 
@@ -51,7 +52,7 @@ func (s *Series) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// round keeps five digits that count, as more only make the text longer.
+// round rounds v to five significant digits, to keep the JSON short.
 func round(v float32) float32 {
 	if v == 0 || v != v {
 		return 0

@@ -8,10 +8,10 @@ import (
 	"sync"
 )
 
-// maxLines is how many lines of its log a node remembers.
+// maxLines is the number of log lines that a node retains.
 const maxLines = 1000
 
-// maxLineText is how many bytes of a line's message, and of its attributes, a node remembers.
+// maxLineText is the number of bytes retained of a line's message, and separately of its attributes.
 const maxLineText = 4 << 10
 
 // truncate shortens a text to maxLineText. The result does not share memory with a longer text.
@@ -22,15 +22,15 @@ func truncate(text string) string {
 	return text[:maxLineText] + "..."
 }
 
-// Line is one line of a node's log.
+// LogLine is one line of a node's log.
 type LogLine struct {
 	At      int64  `json:"at"` // Unix milliseconds
 	Level   string `json:"level"`
 	Message string `json:"say"`
-	Attrs   string `json:"more"` // name=value, with blanks
+	Attrs   string `json:"more"` // space-separated name=value pairs
 }
 
-// Lines is a handler that remembers the latest lines of a log, and hands all on.
+// LogBuffer is a slog.Handler that retains the most recent lines and passes every record on.
 type LogBuffer struct {
 	slog.Handler
 	store *lineStore
@@ -42,7 +42,7 @@ type lineStore struct {
 	lines []LogLine
 }
 
-// NewLines returns a handler in front of next.
+// NewLogBuffer returns a LogBuffer that passes records to next.
 func NewLogBuffer(next slog.Handler) *LogBuffer {
 	return &LogBuffer{Handler: next, store: &lineStore{}}
 }
@@ -74,12 +74,12 @@ func (l *LogBuffer) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &LogBuffer{l.Handler.WithAttrs(attrs), l.store, append(slices.Clip(l.attrs), attrs...)}
 }
 
-// WithGroup implements slog.Handler. Names are remembered without their groups.
+// WithGroup implements slog.Handler. Retained attributes omit their group names.
 func (l *LogBuffer) WithGroup(name string) slog.Handler {
 	return &LogBuffer{l.Handler.WithGroup(name), l.store, l.attrs}
 }
 
-// Since returns the lines from a time in Unix milliseconds on; l may be nil.
+// Since returns the lines logged at or after a time in Unix milliseconds. l may be nil.
 func (l *LogBuffer) Since(at int64) []LogLine {
 	if l == nil {
 		return nil

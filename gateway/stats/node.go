@@ -1,41 +1,41 @@
 package stats
 
-// Node is what one node tells of itself. Its JSON is for programs, so names stay.
+// Node is a node's report about itself. Its JSON field names are a stable interface.
 type Node struct {
 	Number         int      `json:"node"`
-	At             int64    `json:"at"`      // its clock, Unix milliseconds
+	At             int64    `json:"at"`      // the node's clock, in Unix milliseconds
 	Started        int64    `json:"started"` // Unix milliseconds
 	Version        string   `json:"version"`
-	ConsolePort    int      `json:"console"` // the port of its page, 0: it has none
+	ConsolePort    int      `json:"console"` // 0 if the console is disabled
 	Processors     int      `json:"processors"`
-	MemoryLimit    int64    `json:"limit"`   // bytes of memory that it may use: maxmemory, or that of its container; 0: there is no such limit
-	MachineMemory  int64    `json:"machine"` // bytes of memory that its machine has
-	BlockedClients int64    `json:"waiting"` // clients that wait in a blocking command
-	Shards         []Shard  `json:"shards"`  // those that it serves
+	MemoryLimit    int64    `json:"limit"`   // maxmemory or the container's limit, in bytes; 0 if there is none
+	MachineMemory  int64    `json:"machine"` // physical memory of the machine, in bytes
+	BlockedClients int64    `json:"waiting"` // clients waiting in a blocking command
+	Shards         []Shard  `json:"shards"`  // the shards that the node serves
 	History        Series   `json:"past"`
-	HotKeys        []HotKey `json:"hot"` // keys that take much of its clients' time
+	HotKeys        []HotKey `json:"hot"` // the keys that account for much of its clients' command time
 	Vitals         Vitals   `json:"vitals"`
 	Jobs           []Job    `json:"jobs"`
 	Details
 }
 
-// Vitals are what a node's health is judged by, beside its load.
+// Vitals holds the inputs to a node's health checks, apart from its load.
 type Vitals struct {
 	Trend
 	Connectivity
-	Import          *Import `json:"import,omitempty"` // nil: the cluster follows no master
+	Import          *Import `json:"import,omitempty"` // nil if no import is in progress
 	MaxClients      int     `json:"max_clients"`
-	MaxOutputBuffer int64   `json:"unsent"`     // the most bytes that a client has not read
-	Evicts          bool    `json:"evicts"`     // at maxmemory it removes keys, so that being full is its usual state
-	DiskUsage       float64 `json:"disk"`       // which part of the disk of its log is used, from 0 to 1
-	DiskFull        bool    `json:"disk_full"`  // the disk takes no changes
-	TooFewReplicas  bool    `json:"few_copies"` // writes are refused for min-replicas-to-write
-	SyncMillis      int64   `json:"sync"`       // milliseconds that the last sync of its log took
+	MaxOutputBuffer int64   `json:"unsent"`     // the largest client output buffer, in bytes
+	Evicts          bool    `json:"evicts"`     // the node evicts at maxmemory, so being full is normal
+	DiskUsage       float64 `json:"disk"`       // used fraction of the change log's disk, from 0 to 1
+	DiskFull        bool    `json:"disk_full"`  // the disk accepts no more writes
+	TooFewReplicas  bool    `json:"few_copies"` // writes are refused because of min-replicas-to-write
+	SyncMillis      int64   `json:"sync"`       // duration of the last fsync of the change log
 	SaveFailed      bool    `json:"save_failed"`
-	Panics          uint64  `json:"panics"`  // defects that it has survived
-	LargestKey      KeySize `json:"largest"` // key, as of a survey in the last minutes
-	AlertSilence    string  `json:"silence"` // the setting alert-silence
-	KeyTime         float64 `json:"hot"`     // seconds a second that commands on keys took, of which Node.Hot has parts
+	Panics          uint64  `json:"panics"`  // recovered panics
+	LargestKey      KeySize `json:"largest"` // from a survey in the last few minutes
+	AlertSilence    string  `json:"silence"` // the alert-silence setting
+	KeyTime         float64 `json:"hot"`     // seconds per second spent in commands on keys; the total for Node.HotKeys
 
 	Memory MemoryVitals `json:"memory"`
 
@@ -49,57 +49,59 @@ type SnapshotFile struct {
 	Modified int64  `json:"modified"` // Unix milliseconds
 }
 
-// MemoryVitals are the limits on a node's memory. Sizes are in bytes, and a limit of 0 means that there is none.
+// MemoryVitals holds a node's memory limits and usage. Sizes are in bytes, and a limit of 0 means that there is none.
 type MemoryVitals struct {
 	MaxMemory int64  `json:"maxmemory"`
 	Policy    string `json:"policy"`    // maxmemory-policy
-	Container int64  `json:"container"` // the limit of its control group
-	Resident  int64  `json:"resident"`  // the physical memory of its process
-	// FullestShard is the shard that has used the largest fraction of data.Capacity, and ShardUtilization is that fraction.
+	Container int64  `json:"container"` // the cgroup limit
+	Resident  int64  `json:"resident"`  // the process's RSS
+	// FullestShard is the shard that has used the largest fraction of data.Capacity, and ShardUtilization is that
+	// fraction.
 	FullestShard     int     `json:"fullest_shard"`
 	ShardUtilization float64 `json:"shard_utilization"`
 }
 
-// Ways are how a node gets to the others.
+// Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
-	CertExpiry int64 `json:"cert_ends"` // Unix milliseconds, 0: it has no certificate for other nodes
-	// Unreached are the nodes that are not down and to which it has no way, by their numbers, each with for how many milliseconds.
+	CertExpiry int64 `json:"cert_ends"` // Unix milliseconds; 0 if there is no node-to-node certificate
+	// Unreachable maps the number of each node that is not down but cannot be reached to the milliseconds for which
+	// that has been so.
 	Unreachable map[int]int64 `json:"unreached,omitempty"`
 }
 
-// Job is something long that a node is doing.
+// Job is a long-running operation on a node.
 type Job struct {
-	Name   string `json:"what"` // it stays the same while the job runs
+	Name   string `json:"what"` // constant while the job runs
 	Reason string `json:"why"`
-	Unit   string `json:"unit"` // of Done and Left, such as keys
-	Done   int64  `json:"done"` // as far as the node knows, so at least
+	Unit   string `json:"unit"` // of Done and Left, such as "keys"
+	Done   int64  `json:"done"` // a lower bound, because the node may not see all progress
 	Left   int64  `json:"left"`
 }
 
-// OtherKeys as a Job's Left stands for all keys of the cluster that are not done.
+// RemainingKeys, as the value of Job.Left, stands for the cluster's total number of keys minus Done.
 const RemainingKeys = -1
 
-// Details are told only if they are asked for.
+// Details holds the parts of a report that are included only on request.
 type Details struct {
 	Commands  []Command `json:"commands,omitempty"`
 	KeySurvey *Survey   `json:"names,omitempty"`
 	Log       []LogLine `json:"log,omitempty"`
 }
 
-// Command is what became of one command since the node started, or its statistics were reset.
+// Command holds the statistics of one command since the node started or the statistics were reset.
 type Command struct {
-	Name    string   `json:"name"` // config get
+	Name    string   `json:"name"` // such as "config get"
 	Calls   uint64   `json:"calls"`
 	Nanos   uint64   `json:"nanos"`
-	Latency []uint32 `json:"took"` // as in Series: class, count, class, count …
+	Latency []uint32 `json:"took"` // pairs of bucket and count, as from Histogram.Pairs
 }
 
-// Shard is what one shard has.
+// Shard holds the statistics of one shard.
 type Shard struct {
 	Shard int   `json:"shard"`
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
-	Rate  int64 `json:"rate"` // commands a second, steps of those with several keys included
+	Rate  int64 `json:"rate"` // commands per second, including steps of multi-key commands
 }
 
 // Add adds the counts of another node.
@@ -112,13 +114,13 @@ func (c *Command) Add(other *Command) {
 	c.Latency = all.Pairs()
 }
 
-// Import is what a node knows of the import under way.
+// Import is a node's view of the import in progress.
 type Import struct {
 	Source    string `json:"source"`
-	Following bool   `json:"follows"` // all keys have come, and the link is up
+	Following bool   `json:"follows"` // the full sync is complete and the link is up
 	Problem   string `json:"problem"`
-	Local     bool   `json:"here"` // the node runs it, and knows the fields below
+	Local     bool   `json:"here"` // this node runs the import, so the fields below are valid
 	Checking  bool   `json:"checking"`
-	Equal     bool   `json:"equal"` // by the last check
-	FullSync  *Job   `json:"-"`     // nil: no keys are being copied
+	Equal     bool   `json:"equal"` // the last check found no differences
+	FullSync  *Job   `json:"-"`     // nil unless a full sync is in progress
 }

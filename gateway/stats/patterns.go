@@ -6,24 +6,24 @@ import (
 	"slices"
 )
 
-// Limits of what is known of names.
+// Limits of a key survey.
 const (
-	maxPatterns         = 2000 // names that fit none of them are counted together
+	maxPatterns         = 2000 // further patterns are counted under OtherPatterns
 	maxSegments         = 4
-	maxLargestKeys      = 8       // of the largest
-	maxName             = 1 << 10 // bytes of their names
-	maxReportedPatterns = 200     // patterns that a node tells of
+	maxLargestKeys      = 8
+	maxName             = 1 << 10 // bytes retained of a large key's name
+	maxReportedPatterns = 200     // patterns included in a node's report
 )
 
-// Others is the pattern of all names for which there is no room.
+// OtherPatterns is the pattern that collects all keys beyond the pattern limits.
 const OtherPatterns = "(others)"
 
-// Pattern is what keys with names of one form take, such as user:*:cart.
+// Pattern holds the totals for the keys whose names have one form, such as user:*:cart.
 type Pattern struct {
 	Name     string `json:"name"`
 	Keys     int64  `json:"keys"`
 	Bytes    int64  `json:"bytes"`
-	Volatile int64  `json:"volatile"` // keys that end at a time
+	Volatile int64  `json:"volatile"` // keys with a TTL
 }
 
 func (p *Pattern) add(other *Pattern) {
@@ -32,25 +32,25 @@ func (p *Pattern) add(other *Pattern) {
 	p.Volatile += other.Volatile
 }
 
-// Survey is what a node has found out about its keys' names.
+// Survey is the result of a scan of a node's key names and sizes.
 type Survey struct {
-	At       int64       `json:"at"`   // when it was complete, Unix milliseconds; 0: it is not yet
-	Seen     int64       `json:"seen"` // keys that the present walk has looked at
-	Total    int64       `json:"of"`   // about how many there are
+	At       int64       `json:"at"`   // completion time in Unix milliseconds; 0 while incomplete
+	Seen     int64       `json:"seen"` // keys visited by the current scan
+	Total    int64       `json:"of"`   // approximate number of keys
 	Patterns []Pattern   `json:"patterns"`
 	Largest  LargestKeys `json:"largest"`
 }
 
-// Big is a key that takes much memory.
+// KeySize is a key and its memory usage.
 type KeySize struct {
 	Name  string `json:"name"`
 	Bytes int64  `json:"bytes"`
 }
 
-// Largest are the largest keys, the first one most.
+// LargestKeys lists the largest keys, in descending order of size.
 type LargestKeys []KeySize
 
-// Add counts a key.
+// Add records a key if it is among the largest.
 func (l *LargestKeys) Add(name []byte, size int64) {
 	if len(*l) == maxLargestKeys && size <= (*l)[maxLargestKeys-1].Bytes {
 		return
@@ -60,13 +60,13 @@ func (l *LargestKeys) Add(name []byte, size int64) {
 	*l = (*l)[:min(len(*l), maxLargestKeys)]
 }
 
-// Patterns adds up keys by the forms of their names.
+// Patterns aggregates keys by the form of their names.
 type Patterns struct {
 	all     map[string]*Pattern
 	scratch []byte
 }
 
-// Add counts a key.
+// Add counts a key under its pattern.
 func (p *Patterns) Add(name []byte, size int64, volatile bool) {
 	k := Pattern{Keys: 1, Bytes: size}
 	if volatile {
@@ -93,14 +93,15 @@ func (p *Patterns) count(name []byte, k *Pattern) {
 	of.add(k)
 }
 
-// Merge adds what another node has found.
+// Merge adds another node's patterns.
 func (p *Patterns) Merge(list []Pattern) {
 	for i := range list {
 		p.count([]byte(list[i].Name), &list[i])
 	}
 }
 
-// List returns the patterns that take most memory, the first one most, and the rest as one.
+// List returns the patterns in descending order of memory usage. Those beyond maxReportedPatterns are combined into one
+// entry.
 func (p *Patterns) List() []Pattern {
 	list := make([]Pattern, 0, len(p.all))
 	for _, k := range p.all {
@@ -117,7 +118,8 @@ func (p *Patterns) List() []Pattern {
 	return list
 }
 
-// appendPattern appends the form of a name: its parts between colons, with * for those that number something.
+// appendPattern appends the pattern of a key name: its colon-separated segments, with * for those that look like
+// identifiers.
 func appendPattern(dst, name []byte) []byte {
 	for i := 0; ; i++ {
 		part, rest, more := bytes.Cut(name, []byte(":"))

@@ -2,17 +2,18 @@ package stats
 
 import "sync"
 
-// smoothing is how much the last second counts in a rate, so that it tells of about the last three.
+// smoothing is the weight of the latest second in a rate, which makes the rate reflect roughly the last three seconds.
 const smoothing = 0.3
 
-// Rates turns counters into how fast they grow. Its methods may be called from any goroutine.
+// Rates derives smoothed per-second rates from counters. It is safe for concurrent use.
 type Rates struct {
 	mu     sync.Mutex
 	counts []uint64
 	rates  []float64
 }
 
-// Look keeps the present counts, so many seconds after the last ones. It is called about once a second.
+// Update records the current counts, taken the given number of seconds after the previous ones. It retains the slice.
+// Call it about once per second.
 func (r *Rates) Update(counts []uint64, seconds float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -25,7 +26,7 @@ func (r *Rates) Update(counts []uint64, seconds float64) {
 	r.counts = counts
 }
 
-// Of returns by how much a counter has grown in a second lately.
+// Rate returns the recent growth of counter i per second.
 func (r *Rates) Rate(i int) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

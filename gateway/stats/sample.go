@@ -6,36 +6,36 @@ import (
 	"time"
 )
 
-// Measure is something that is measured each second.
+// Metric identifies a value that is sampled every second.
 type Metric int
 
-// What is measured. The values of several nodes are added up.
+// The metrics. Values from several nodes are summed.
 const (
-	Commands Metric = iota // a second
-	Reads                  // of these, commands that only read, a second
-	Errors                 // replies, a second
-	BytesIn                // bytes from clients, a second
-	BytesOut               // bytes to clients, a second
+	Commands Metric = iota // commands per second
+	Reads                  // read-only commands per second
+	Errors                 // error replies per second
+	BytesIn                // bytes per second from clients
+	BytesOut               // bytes per second to clients
 	Memory                 // bytes in use
-	Clients                // connected
-	CPU                    // processors in use: 1.5 is one and a half
+	Clients                // connected clients
+	CPU                    // cores in use, such as 1.5
 	NumMetrics
 )
 
-// Names are what JSON calls the measures.
+// MetricNames holds the JSON names of the metrics.
 var MetricNames = [NumMetrics]string{"commands", "reads", "errors", "in", "out", "memory", "clients", "cpu"}
 
-// Rows is how many classes of durations there are.
+// NumBuckets is the number of buckets in a Histogram.
 const NumBuckets = 44
 
-// firstRow is the power of two, in µs, at which the first class ends.
+// firstBucketExp is the base-2 logarithm of the first bucket's upper bound in microseconds.
 const firstBucketExp = 3
 
-// Took counts commands by how long they took: class i has what took less than 8 µs × √2^i, and no less than the
-// class before. The last one has all that took longer, too.
+// Histogram counts commands by latency. Bucket i covers latencies from the previous bucket's bound up to, but
+// excluding, 8 µs × √2^i. The last bucket also holds all higher latencies.
 type Histogram [NumBuckets]uint32
 
-// RowOf returns the class of a duration.
+// BucketOf returns the bucket for a latency.
 func BucketOf(d time.Duration) int {
 	micros := uint64(max(d.Microseconds(), 0))
 	if micros < 1<<firstBucketExp {
@@ -49,7 +49,7 @@ func BucketOf(d time.Duration) int {
 	return min(bucket, NumBuckets-1)
 }
 
-// Until returns where a class ends.
+// BucketUpperBound returns the exclusive upper bound of a bucket.
 func BucketUpperBound(bucket int) time.Duration {
 	return time.Duration(math.Exp2(firstBucketExp+float64(bucket)/2) * float64(time.Microsecond))
 }
@@ -61,8 +61,8 @@ func (t *Histogram) Add(other *Histogram) {
 	}
 }
 
-// Percentile returns how long the quickest part of the commands took at most, part being from 0 to 1; 0 if there were none.
-// It is exact to a few tenths: within a class durations are taken to be spread evenly.
+// Percentile returns the latency at a quantile from 0 to 1, or 0 if the histogram is empty. It interpolates linearly
+// within a bucket, so it can be off by a few tens of percent.
 func (t *Histogram) Percentile(quantile float64) time.Duration {
 	var sum uint64
 	for _, n := range t {
@@ -85,7 +85,7 @@ func (t *Histogram) Percentile(quantile float64) time.Duration {
 	return BucketUpperBound(NumBuckets - 1)
 }
 
-// Pairs returns the classes that are not empty, each followed by its count.
+// Pairs returns the index of each non-empty bucket, followed by its count.
 func (t *Histogram) Pairs() []uint32 {
 	pairs := []uint32{}
 	for bucket, n := range t {
@@ -96,7 +96,7 @@ func (t *Histogram) Pairs() []uint32 {
 	return pairs
 }
 
-// addPairs adds what Pairs has returned.
+// addPairs adds counts in the format of Pairs.
 func (t *Histogram) addPairs(pairs []uint32) {
 	for k := 0; k+1 < len(pairs); k += 2 {
 		if pairs[k] < NumBuckets {
@@ -105,16 +105,17 @@ func (t *Histogram) addPairs(pairs []uint32) {
 	}
 }
 
-// Values has a value for each measure.
+// Values holds one value for each metric.
 type Values [NumMetrics]float32
 
-// Moment is what was measured in a second, or on average in each of several.
+// Sample holds the measurements of one interval. For an interval longer than a second, Values holds per-second
+// averages.
 type Sample struct {
 	Values  Values
 	Latency Histogram
 }
 
-// Add adds what another node had at the same moment.
+// Add adds another node's sample for the same interval.
 func (m *Sample) Add(other *Sample) {
 	for i := range m.Values {
 		m.Values[i] += other.Values[i]

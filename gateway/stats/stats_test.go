@@ -12,14 +12,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestRows: a duration is in the class that ends above it, and not below the one before.
+// A latency falls between the bounds of its bucket.
 func TestBucketBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(1000, int64(20*time.Second)).Draw(t, "d"))
 		bucket := BucketOf(d)
-		// Counts are in whole microseconds.
+		// Bucketing has a resolution of one microsecond.
 		if low := d.Truncate(time.Microsecond); low >= BucketUpperBound(bucket) || bucket > 0 && d+time.Microsecond < BucketUpperBound(bucket-1) {
-			t.Fatalf("%v is in class %d, which ends at %v", d, bucket, BucketUpperBound(bucket))
+			t.Fatalf("%v is in bucket %d, whose upper bound is %v", d, bucket, BucketUpperBound(bucket))
 		}
 	})
 }
@@ -27,18 +27,18 @@ func TestBucketBounds(t *testing.T) {
 func TestPercentile(t *testing.T) {
 	var took Histogram
 	if took.Percentile(0.5) != 0 {
-		t.Error("no commands took some time")
+		t.Error("an empty histogram has a non-zero percentile")
 	}
 	took[BucketOf(100*time.Microsecond)], took[BucketOf(50*time.Millisecond)] = 98, 2
 	if p := took.Percentile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
-		t.Errorf("half of the commands took %v at most, and not about 100µs", p)
+		t.Errorf("p50 = %v, want about 100µs", p)
 	}
 	if p := took.Percentile(0.99); p < 35*time.Millisecond || p > 70*time.Millisecond {
-		t.Errorf("99 %% took %v at most, and not about 50ms", p)
+		t.Errorf("99%% took at most %v, want about 50ms", p)
 	}
 }
 
-// TestHistory: each resolution has what the seconds had on average, at its time, whatever gaps there are.
+// History keeps each second's sample at the right time, regardless of gaps.
 func TestHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h History
@@ -54,20 +54,20 @@ func TestHistory(t *testing.T) {
 		}
 		s := h.Since(0, 0)
 		if last := s.From + int64(len(s.Samples)) - 1; last != second || int64(len(s.Samples)) > Resolutions[0].Moments {
-			t.Fatalf("%d moments end at %d, and not at %d", len(s.Samples), last, second)
+			t.Fatalf("%d samples end at %d, want %d", len(s.Samples), last, second)
 		}
 		for i := range s.Samples {
 			if at := s.From + int64(i); s.Samples[i].Values[Commands] != model[at] {
-				t.Fatalf("at %d there were %v, and not %v", at, s.Samples[i].Values[Commands], model[at])
+				t.Fatalf("at %d: got %v, want %v", at, s.Samples[i].Values[Commands], model[at])
 			}
 		}
 		if since := h.Since(0, second-3); len(since.Samples) > 4 || since.From < second-3 {
-			t.Fatalf("since %d there are %d moments from %d on", second-3, len(since.Samples), since.From)
+			t.Fatalf("Since(%d) returned %d samples starting at %d", second-3, len(since.Samples), since.From)
 		}
 	})
 }
 
-// TestSeriesAdd: values of the same time are added up, wherever the series begin.
+// Series.Add sums the samples for the same time, wherever each series starts.
 func TestSeriesAdd(t *testing.T) {
 	at := func(from int64, values ...float32) Series {
 		s := Series{Step: 10, From: from}
@@ -90,7 +90,7 @@ func TestSeriesAdd(t *testing.T) {
 	}
 }
 
-// TestTop: a key with a fifth of the load is found among a million others, and its part is known.
+// Top finds a key with a fifth of the load among a million others, and estimates its share.
 func TestTop(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var node Top
@@ -109,8 +109,8 @@ func TestTop(t *testing.T) {
 			t.Fatalf("after %d seconds: %+v", second+1, k)
 		}
 	}
-	if k := node.List(20)[0]; k.Calls < 1500 || k.Calls > 2800 { // 2000 a second
-		t.Errorf("it was called %.0f times a second", k.Calls)
+	if k := node.List(20)[0]; k.Calls < 1500 || k.Calls > 2800 { // expect 2000 per second
+		t.Errorf("got %.0f calls per second", k.Calls)
 	}
 }
 
@@ -130,14 +130,14 @@ func TestPatterns(t *testing.T) {
 		p.Add([]byte(strings.Repeat("x", i%40)+string(rune('a'+i%26))+strings.Repeat("y", i/1000)), 1, false)
 	}
 	if len(p.all) > maxPatterns+1 {
-		t.Errorf("%d patterns are remembered", len(p.all))
+		t.Errorf("%d patterns are retained", len(p.all))
 	}
 	keys := int64(0)
 	for _, k := range p.List() {
 		keys += k.Keys
 	}
 	if keys != 13_003 {
-		t.Errorf("%d keys are left", keys)
+		t.Errorf("the patterns total %d keys", keys)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestSeriesJSON(t *testing.T) {
 	}
 }
 
-// TestTrend: what is usual is known after some minutes, and is that of this hour once there are days.
+// A baseline exists after some minutes, and uses the same time of day once there is a day of history.
 func TestTrend(t *testing.T) {
 	var h History
 	now := int64(0)

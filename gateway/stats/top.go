@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// topKeys is how many keys a Top watches at a time.
+	// topKeys is the number of keys that a Top tracks.
 	topKeys = 32
-	// topName is the longest name that it watches, in bytes.
+	// maxTopKeyLength is the length in bytes of the longest key that a Top tracks.
 	maxTopKeyLength = 128
-	// noteworthy is which part of all time a key must take to be called hot.
+	// hotKeyThreshold is the fraction of the total time that a key must account for to be significant.
 	hotKeyThreshold = 0.02
 )
 
-// Top finds the keys that take most time, without remembering all others: a key that is not watched takes the place of the
-// least one, and over from what that had (Metwally, Agrawal, Abbadi: Efficient Computation of Frequent and Top-k
-// Elements in Data Streams, 2005). So a key with more than 1/32 of all is never missed.
+// Top finds the most time-consuming keys in constant space, with the Space-Saving algorithm: an untracked key replaces
+// the smallest entry and takes on its count (Metwally, Agrawal and Abbadi, "Efficient Computation of Frequent and Top-k
+// Elements in Data Streams", 2005). A key with more than 1/32 of the total is never missed.
 type Top struct {
 	keys  []topEntry
 	total float64
@@ -28,12 +28,12 @@ type topEntry struct {
 	hash         uint64
 	name         []byte
 	busy, calls  float64
-	overestimate float64 // of busy: what the keys before it in this place had
+	overestimate float64 // the part of busy that came from the replaced keys
 }
 
 var topSeed = maphash.MakeSeed()
 
-// Add notes that calls have used a key, and how many nanoseconds they took. It copies the name.
+// Add records calls on a key and the nanoseconds that they took. It copies the name.
 func (t *Top) Add(name []byte, busy, calls float64) {
 	if t.total += busy; len(name) > maxTopKeyLength {
 		return
@@ -59,7 +59,7 @@ func (t *Top) Add(name []byte, busy, calls float64) {
 	*k = topEntry{hash, append(k.name[:0], name...), k.busy + busy, calls, k.busy}
 }
 
-// Merge adds what another Top has.
+// Merge adds the counts of another Top.
 func (t *Top) Merge(other *Top) {
 	all := t.total + other.total
 	for i := range other.keys {
@@ -69,10 +69,10 @@ func (t *Top) Merge(other *Top) {
 	t.total = all
 }
 
-// Clear forgets all.
+// Clear resets all counts.
 func (t *Top) Clear() { t.total, t.keys = 0, t.keys[:0] }
 
-// Few returns a copy that has only the keys with at least noteworthy of the time.
+// Significant returns a copy with only the keys that account for at least hotKeyThreshold of the time.
 func (t *Top) Significant() Top {
 	few := Top{total: t.total}
 	for _, k := range t.keys {
@@ -83,18 +83,18 @@ func (t *Top) Significant() Top {
 	return few
 }
 
-// Nanos returns how long all calls took.
+// Nanos returns the total time of all calls, in nanoseconds.
 func (t *Top) Nanos() float64 { return t.total }
 
-// Key is a key that takes much time.
+// HotKey is a key that accounts for much command time.
 type HotKey struct {
 	Name     string  `json:"name"`
-	Busy     float64 `json:"busy"`  // seconds a second
-	Calls    float64 `json:"calls"` // a second
-	Fraction float64 `json:"part"`  // of the time that all commands took, from 0 to 1
+	Busy     float64 `json:"busy"`  // seconds of command time per second
+	Calls    float64 `json:"calls"` // calls per second
+	Fraction float64 `json:"part"`  // of the total command time, from 0 to 1
 }
 
-// List returns the keys, the one that takes most time first. They were counted for so many seconds.
+// List returns the keys in descending order of time. seconds is the length of the period in which they were counted.
 func (t *Top) List(seconds float64) []HotKey {
 	list := []HotKey{}
 	for _, k := range t.keys {
@@ -105,7 +105,8 @@ func (t *Top) List(seconds float64) []HotKey {
 	return list
 }
 
-// SumKeys adds up the keys of several nodes by their names, the one that takes most time first. busy is that of all keys there are.
+// SumKeys sums the keys of several nodes by name, and returns them in descending order of time. busy is the total for
+// all keys.
 func SumKeys(keys []HotKey, busy float64) []HotKey {
 	list, at := []HotKey{}, map[string]int{}
 	for _, k := range keys {

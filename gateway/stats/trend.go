@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// Spans of time that a Trend is made of.
+// Parameters of Trend.
 const (
 	minutesPerDay         = 24 * 60
-	baselineRadiusMinutes = 30 // before and after this time of day
-	minBaselineMinutes    = 10 // with fewer nothing is usual yet
-	growthMinutes         = 5  // memory must have grown in each of two such spans
-	slowSteps             = 3  // of ten seconds, for which commands must have been slow
+	baselineRadiusMinutes = 30 // minutes before and after the same time of day
+	minBaselineMinutes    = 10 // minimum history for a baseline
+	growthMinutes         = 5  // memory must have grown in each of two periods of this length
+	slowSteps             = 3  // number of ten-second samples that must all be slow
 	minCommands           = 100
 )
 
-// Range is from the 10th to the 90th percentile of some minutes.
+// Range is the 10th and 90th percentile of a set of per-minute values.
 type Range [2]float64
 
-// Usual is what a node, or all together, usually do.
+// Baseline describes the normal load of a node or of the whole cluster.
 type Baseline struct {
-	Daily    bool  `json:"daily"` // at this hour of earlier days; else in the last hour
+	Daily    bool  `json:"daily"` // from the same hour on earlier days; otherwise from the last hour
 	Commands Range `json:"commands"`
 	Out      Range `json:"out"`
 	P99      Range `json:"p99"` // milliseconds
 }
 
-// Add adds what is usual for another node.
+// Add adds another node's baseline.
 func (u *Baseline) Add(other *Baseline) {
 	u.Daily = u.Daily && other.Daily
 	for i := range 2 {
@@ -36,11 +36,11 @@ func (u *Baseline) Add(other *Baseline) {
 	}
 }
 
-// Trend compares a node's present with its past.
+// Trend compares a node's current behavior with its history.
 type Trend struct {
-	Baseline *Baseline `json:"usual"`  // nil: it has not run for long enough
-	P99      float64   `json:"p99"`    // milliseconds that the 99th percentile was at least, all through the last 30 seconds
-	Growth   float64   `json:"growth"` // bytes a second by which its memory has grown at least, all through the last 10 minutes
+	Baseline *Baseline `json:"usual"`  // nil until there is enough history
+	P99      float64   `json:"p99"`    // the lowest p99 latency of the last 30 seconds, in milliseconds
+	Growth   float64   `json:"growth"` // sustained memory growth over the last 10 minutes, in bytes per second
 }
 
 // Trend returns the trend at a Unix time.
@@ -64,7 +64,7 @@ func (h *History) Trend(now int64) (t Trend) {
 	return t
 }
 
-// p99 is in milliseconds, and 0 if there were too few commands to tell.
+// p99 returns the 99th percentile in milliseconds, or 0 if the sample has too few commands.
 func p99(m *Sample) float64 {
 	commands := uint64(0)
 	for _, n := range m.Latency {
@@ -76,7 +76,7 @@ func p99(m *Sample) float64 {
 	return m.Latency.Percentile(0.99).Seconds() * 1000
 }
 
-// usual is for the span of minutes; now is in minutes since 1970.
+// baseline computes the baseline from the per-minute window. now is in minutes since the Unix epoch.
 func (s *window) baseline(now int64) *Baseline {
 	var comparable []Sample
 	for then := now - minutesPerDay; then+baselineRadiusMinutes > s.first && now-then <= Resolutions[2].Moments; then -= minutesPerDay {
@@ -104,7 +104,7 @@ func (s *window) baseline(now int64) *Baseline {
 	}
 }
 
-// between returns the moments from one time up to another, both in steps since 1970.
+// between returns the samples in [from, to), with both in steps since the Unix epoch.
 func (s *window) between(from, to int64) []Sample {
 	index := func(at int64) int64 { return min(max(at-s.first, 0), int64(len(s.samples))) }
 	return s.samples[index(from):index(to)]

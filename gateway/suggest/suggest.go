@@ -14,13 +14,14 @@ type Target struct {
 	Port   int
 	Socket string // The path of a Unix socket, which replaces Host and Port.
 	User   string
-	// Password reports whether the node requires one. Commands prompt for it, because output must never contain it.
+	// Password reports whether the node requires a password. Commands prompt for it, because output must never contain
+	// it.
 	Password bool
 	TLS      bool
 	Files
 }
 
-// Files are the paths that a client needs for TLS. Any of them may be empty.
+// Files holds the paths that a client needs for TLS. Any of them may be empty.
 type Files struct {
 	CACert, Cert, Key string
 	// Dir is a directory that holds all three. Troupe's own commands accept it in their place.

@@ -1,2 +1,2 @@
-// Package version is the one place that says which Troupe this program is.
+// Package version defines Troupe's version and describes the build.
 package version

@@ -19,10 +19,10 @@ func TestDescribeBuild(t *testing.T) {
 		want  string
 	}{
 		{stamped("false"), "commit 46ddf5e0de9a of 2026-11-30"},
-		{stamped("true"), "commit 46ddf5e0de9a of 2026-11-30, changed since"},
+		{stamped("true"), "commit 46ddf5e0de9a of 2026-11-30, modified"},
 		{&debug.BuildInfo{Main: debug.Module{Version: "v0.2.0"}}, "module v0.2.0"},
-		{&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "built without a record of its commit"},
-		{nil, "built without a record of its commit"},
+		{&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "unknown commit"},
+		{nil, "unknown commit"},
 	} {
 		if got := describeBuild(c.build); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)

@@ -9,34 +9,33 @@ import (
 	"github.com/troupedb/troupe/shard/types/generic"
 )
 
-// Commands are the steps of this package.
+// Commands lists the internal commands of this package.
 var Commands = []engine.Command{
 	{Spec: &statsSpec, Run: stats},
 	{Spec: &describeSpec, Run: describe},
 }
 
-// Names of the steps.
+// Names of the internal commands.
 const (
 	StatsName    = "~stats"
 	DescribeName = "~describe"
 )
 
-// Figures is what a shard knows of itself, in the order in which ~stats
-// replies with it.
+// Stats holds the statistics of one or more shards. The command named StatsName returns them in field order.
 type Stats struct {
 	Changes                   uint64
-	Used, Resident            int64 // see engine.Weights
+	Used, Resident            int64 // see engine.Engine.MemoryUsage
 	Waiting, Watched, Garbage int
 	DBs                       [keyspace.Databases]DB
-	TrackedKeys, TrackedItems uint64 // keys of which clients have copies, and how many these are
+	TrackedKeys, TrackedItems uint64 // keys cached by clients, and (key, client) pairs
 
-	reports []engine.CounterReport // one for each node; History turns them into totals
+	reports []engine.CounterReport // one per node; History turns them into totals
 }
 
-// DB is what a shard knows of its part of a database.
+// DB holds a shard's statistics for one database.
 type DB struct{ Keys, Volatile, TTL int64 }
 
-// ~stats replies with Figures as a flat array of integers.
+// statsSpec declares the command that returns Stats as a flat array of integers.
 var statsSpec = command.Spec{
 	Name: StatsName, Number: 276, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal | command.Fast, Route: command.RouteBroadcast,
@@ -48,7 +47,8 @@ func stats(c *engine.Ctx) {
 	f.Write(c.Out)
 }
 
-// Write replies with the figures as Add reads them. They must be those of a single node, and include a report.
+// Write encodes the statistics in the form that AddReply reads. They must come from a single node and include a counter
+// report.
 func (f *Stats) Write(w *reply.Writer) {
 	report := &f.reports[0]
 	w.Array(fixedStatCount + 3*len(f.DBs) + len(report.Open) + len(report.Closed))
@@ -69,11 +69,11 @@ func (f *Stats) Write(w *reply.Writer) {
 	}
 }
 
-// figuresBefore is how many figures come before those of databases.
+// fixedStatCount is the number of values that precede the per-database statistics.
 const fixedStatCount = 10
 
-// AddEngine adds the figures of a shard that the caller has to itself. Means are
-// weighed by the keys that they are of.
+// AddEngine adds the statistics of a shard to which the caller has exclusive access. Averages are weighted by the
+// number of keys that they cover.
 func (f *Stats) AddEngine(e *engine.Engine) {
 	watched, waiting := e.WatchedAndBlocked()
 	f.Changes += e.Changes
@@ -93,7 +93,7 @@ func (f *Stats) AddEngine(e *engine.Engine) {
 	}
 }
 
-// Add is AddEngine for the reply of ~stats.
+// AddReply adds statistics that were encoded by Write.
 func (f *Stats) AddReply(encoded []byte) {
 	var n []int64
 	reply.Elements(encoded, func(v reply.Value) { n = append(n, v.Int) })
@@ -124,8 +124,8 @@ func (d *DB) add(keys, volatile, ttl int64) {
 	d.Volatile += volatile
 }
 
-// ~describe <key> replies with the place of the key's record, its size, its clock
-// how long it was idle, its refcount and its encoding, or nothing but a null if there is no key. It shows an expired key too.
+// describeSpec declares ~describe <key>, which returns the address of the key's record, its size, access clock, idle
+// time, refcount and encoding, or a null if the key does not exist. It also describes expired keys.
 var describeSpec = command.Spec{
 	Name: DescribeName, Number: 271, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSingle,
@@ -146,8 +146,7 @@ func describe(c *engine.Ctx) {
 	c.Out.BulkString(generic.Encoding(c, r))
 }
 
-// size is the value's size in bytes: nothing is serialized here, so what it takes
-// in memory stands for it.
+// size returns the in-memory size of a value in bytes, which stands in for its serialized length.
 func size(ks *keyspace.Keyspace, r data.Ref) int64 {
 	if o := ks.Object(r); o != nil {
 		return o.MemBytes()

@@ -1,3 +1,3 @@
-// Package admin holds the steps through which INFO, CONFIG RESETSTAT and DEBUG
-// look into a shard. The commands themselves are the gateway's.
+// Package admin implements the internal commands with which INFO, CONFIG RESETSTAT and DEBUG inspect a shard. The
+// client-facing commands are implemented in the gateway.
 package admin

@@ -8,13 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// maxHistoryNodes is how many processes a History tracks individually. The counters of those that have not reported for
-// the longest time are merged into one sum. It is well above the number of nodes that a cluster can have.
+// maxHistoryNodes is the number of processes that a History tracks individually. The counters of the processes that
+// reported least recently are merged into one sum. It is well above the number of nodes that a cluster can have.
 const maxHistoryNodes = 2048
 
 // History turns the reports of shards into totals that never decrease. Each process counts its own work, and History
-// remembers the last figures of processes that have failed, left the cluster or given away all their shards. It is safe
-// for concurrent use.
+// remembers the last counters of processes that have failed, left the cluster or handed off all their shards. It is
+// safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
 	nodes  []nodeHistory // ordered by their last report, the most recent last
@@ -46,7 +46,7 @@ func (h *History) record(report engine.CounterReport) {
 		switch known := h.nodes[i]; {
 		case known.resets > node.resets:
 			node = known
-		case known.resets == node.resets: // A report is too low if one of the node's shards could not be asked.
+		case known.resets == node.resets: // A report is too low if one of the node's shards could not be queried.
 			node.counters = node.counters.Max(known.counters)
 		}
 		h.nodes = slices.Delete(h.nodes, i, i+1)
@@ -57,7 +57,7 @@ func (h *History) record(report engine.CounterReport) {
 	h.nodes = append(h.nodes, node)
 }
 
-// Reset forgets all reports.
+// Reset discards all reports.
 func (h *History) Reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

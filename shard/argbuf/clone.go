@@ -1,6 +1,6 @@
 package argbuf
 
-// Clone copies words into one new piece of memory.
+// Clone copies args into a single new buffer.
 func Clone(args [][]byte) [][]byte {
 	size := 0
 	for _, a := range args {
@@ -11,8 +11,8 @@ func Clone(args [][]byte) [][]byte {
 	return clone
 }
 
-// copyTo appends the words to buf, which has room for them, makes own name
-// them there, and returns buf.
+// copyTo appends args to buf, which must have enough capacity, and stores the resulting slices in clone. It returns
+// buf.
 func copyTo(buf []byte, clone, args [][]byte) []byte {
 	for i, a := range args {
 		buf = append(buf, a...)
@@ -21,22 +21,22 @@ func copyTo(buf []byte, clone, args [][]byte) []byte {
 	return buf
 }
 
-// List keeps copies of commands' words. Its memory is used again after Reset.
+// List holds copies of command arguments. Its memory is reused after Reset.
 type List struct {
 	bytes []byte
 	args  [][]byte
-	size  int // of all words that it keeps
-	count int // how many these are
+	size  int // total bytes of the stored arguments
+	count int // number of stored arguments
 }
 
-// What a piece of a List has room for at first; later ones are twice as large.
+// Initial capacities of a List's buffers. Each later buffer is at least twice as large as the previous one.
 const (
 	firstBytes = 512
 	firstArgs  = 32
 )
 
-// Clone is the function Clone into this memory. What was cloned before stays where it
-// is: a piece that is full is left to those who name it.
+// Clone is like the function Clone, but copies into the List's memory. Earlier clones stay valid, because a full buffer
+// is replaced and never moved.
 func (w *List) Clone(args [][]byte) [][]byte {
 	size := 0
 	for _, a := range args {
@@ -57,13 +57,13 @@ func (w *List) Clone(args [][]byte) [][]byte {
 	return clone
 }
 
-// Size returns how many bytes the words have.
+// Size returns the total size of the stored arguments in bytes.
 func (w *List) Size() int { return w.size }
 
-// Len returns how many words there are.
+// Len returns the number of stored arguments.
 func (w *List) Len() int { return w.count }
 
-// Reset forgets all words.
+// Reset discards all arguments.
 func (w *List) Reset() {
 	clear(w.args)
 	w.bytes, w.args, w.size, w.count = w.bytes[:0], w.args[:0], 0, 0

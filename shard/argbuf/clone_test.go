@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestList: what was cloned stays what it was, whatever comes after it and whatever
-// becomes of what it was cloned from.
+// TestList verifies that a clone is unaffected by later clones and by changes to the original.
 func TestList(t *testing.T) {
 	var l List
 	for round := range 3 {
@@ -26,7 +25,7 @@ func TestList(t *testing.T) {
 		}
 		for i, args := range kept {
 			if len(args) != 3 || len(args[0]) != 0 || string(args[1]) != fmt.Sprint("key", i) || !bytes.Equal(args[2], bytes.Repeat([]byte{byte(i)}, i*round)) {
-				t.Fatalf("round %d: %d is %q", round, i, args)
+				t.Fatalf("round %d: clone %d is %q", round, i, args)
 			}
 			_ = append(args[1], "overwrites nothing"...)
 		}

@@ -1,3 +1,3 @@
-// Package words copies the words of commands, for who keeps them longer than the
-// memory that they came in.
+// Package argbuf copies and packs command arguments, for code that keeps them longer than the buffer in which they
+// arrived. It also splits and quotes arguments in Redis's inline syntax.
 package argbuf

@@ -2,11 +2,10 @@ package argbuf
 
 import "encoding/binary"
 
-// Packed is words one after the other, each behind its length: many of them in one
-// piece of memory, in the form in which they travel.
+// Packed is a sequence of length-prefixed arguments in a single buffer. This is also their wire format.
 type Packed []byte
 
-// Add appends the word that parts are together.
+// Add appends the concatenation of parts as one argument.
 func (p Packed) Add(parts ...[]byte) Packed {
 	size := 0
 	for _, part := range parts {
@@ -19,7 +18,7 @@ func (p Packed) Add(parts ...[]byte) Packed {
 	return p
 }
 
-// Next returns the first word and those behind it. p must be sound, and not empty.
+// Next returns the first argument and the remaining ones. p must be valid and not empty.
 func (p Packed) Next() (arg []byte, rest Packed) {
 	size, at := uint64(p[0]), 1
 	if size >= 1<<7 {
@@ -29,7 +28,7 @@ func (p Packed) Next() (arg []byte, rest Packed) {
 	return p[at:end:end], p[end:]
 }
 
-// Sound tells whether p, which has come from elsewhere, is whole words.
+// Valid reports whether p, which may come from the network, consists of complete arguments.
 func (p Packed) Valid() bool {
 	for len(p) > 0 {
 		size, at := binary.Uvarint(p)
@@ -41,7 +40,7 @@ func (p Packed) Valid() bool {
 	return true
 }
 
-// Words returns the words, which are views of p.
+// Args returns the arguments as views into p.
 func (p Packed) Args() (args [][]byte) {
 	for arg := []byte(nil); len(p) > 0; {
 		arg, p = p.Next()

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestPacked: words come out as they went in, and whatever is cut is not sound.
+// TestPacked verifies that arguments survive a round trip, and that a buffer truncated within an argument is not valid.
 func TestPacked(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p Packed
@@ -24,20 +24,20 @@ func TestPacked(t *testing.T) {
 				whole = whole || at == end
 			}
 			if p[:end].Valid() != whole {
-				t.Fatalf("%x of %x: sound is %v", p[:end], p, !whole)
+				t.Fatalf("prefix %x of %x: Valid() = %v", p[:end], p, !whole)
 			}
 		}
 		if !p.Valid() {
-			t.Fatalf("%x is not sound", p)
+			t.Fatalf("%x is not valid", p)
 		}
 		for _, w := range want {
 			var got []byte
 			if got, p = p.Next(); !bytes.Equal(got, w) {
-				t.Fatalf("%x, want %x", got, w)
+				t.Fatalf("got %x, want %x", got, w)
 			}
 		}
 		if len(p) > 0 {
-			t.Fatalf("%x is left", p)
+			t.Fatalf("trailing bytes %x", p)
 		}
 	})
 }

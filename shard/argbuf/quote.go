@@ -2,10 +2,10 @@ package argbuf
 
 import "fmt"
 
-// escapeLetters are the letters of bytes that have one behind a backslash.
+// escapeLetters maps bytes to the character that follows the backslash in their escape sequence.
 var escapeLetters = map[byte]byte{'\\': '\\', '"': '"', '\n': 'n', '\r': 'r', '\t': 't', '\a': 'a', '\b': 'b'}
 
-// AppendQuoted appends a word in quotes, in visible ASCII characters, as Redis shows it to people.
+// AppendQuoted appends arg in double quotes, using only printable ASCII characters, the way Redis displays it.
 func AppendQuoted(dst, arg []byte) []byte {
 	dst = append(dst, '"')
 	for _, b := range arg {

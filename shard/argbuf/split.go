@@ -1,7 +1,7 @@
 package argbuf
 
-// Split returns the words of a line that is quoted as inline commands and redis.conf are. It is false if the quotes
-// are not balanced.
+// Split splits a line into arguments, using the quoting rules of inline commands and redis.conf. ok is false if the
+// quotes are unbalanced.
 func Split(line string) (args []string, ok bool) {
 	b := []byte(line)
 	if !SplitInPlace(b, func(from, to int) { args = append(args, string(b[from:to])) }) {
@@ -10,8 +10,8 @@ func Split(line string) (args []string, ok bool) {
 	return args, true
 }
 
-// Cut is Split without copies: it calls word with the bounds of each word. Quoted text is decoded in place, as it
-// never grows.
+// SplitInPlace is like Split, but calls emit with the bounds of each argument instead of copying it. Quoted text is
+// decoded in place, which is possible because decoding never makes it longer.
 func SplitInPlace(line []byte, emit func(from, to int)) bool {
 	for i := 0; ; {
 		for i < len(line) && isSpace(line[i]) {
@@ -29,8 +29,8 @@ func SplitInPlace(line []byte, emit func(from, to int)) bool {
 	}
 }
 
-// token reads the argument that starts at line[i]. It ends before a blank or after a
-// closing quote; end bounds its decoded bytes, next is where reading goes on.
+// token reads the argument that starts at line[i] and ends before white space or after a closing quote. end is the end
+// of its decoded bytes, and next is where parsing continues.
 func token(line []byte, i int) (end, next int, ok bool) {
 	for ; i < len(line); i++ {
 		switch line[i] {
@@ -46,7 +46,7 @@ func token(line []byte, i int) (end, next int, ok bool) {
 	return i, i, true
 }
 
-// doubleQuoted decodes from the '"' at line[i], writing from there on.
+// doubleQuoted decodes, in place, the quoted text that starts with the '"' at line[i].
 func doubleQuoted(line []byte, i int) (end, next int, ok bool) {
 	w := i
 	for i++; i < len(line); i++ {
@@ -68,7 +68,7 @@ func doubleQuoted(line []byte, i int) (end, next int, ok bool) {
 	return 0, 0, false
 }
 
-// singleQuoted decodes from the single quote at line[i], where only \' is an escape.
+// singleQuoted decodes, in place, the quoted text that starts with the single quote at line[i]. The only escape is \'.
 func singleQuoted(line []byte, i int) (end, next int, ok bool) {
 	w := i
 	for i++; i < len(line); i++ {
@@ -86,8 +86,8 @@ func singleQuoted(line []byte, i int) (end, next int, ok bool) {
 	return 0, 0, false
 }
 
-// closesArgument reports whether the quote at line[i] is followed by a blank or the
-// end, as a closing quote must be.
+// closesArgument reports whether the quote at line[i] is followed by white space or the end of the line, as a closing
+// quote must be.
 func closesArgument(line []byte, i int) bool {
 	return i+1 == len(line) || isSpace(line[i+1])
 }
@@ -113,7 +113,7 @@ func unescape(c byte) byte {
 	return c
 }
 
-// hexByte reads the xHH of an escape \xHH.
+// hexByte decodes the xHH part of a \xHH escape.
 func hexByte(s []byte) (v byte, ok bool) {
 	if len(s) < 3 || s[0] != 'x' {
 		return 0, false

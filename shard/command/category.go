@@ -1,16 +1,16 @@
 package command
 
-// categoryNames are in the order of the categories.
+// categoryNames is indexed by the bit number of a Category.
 var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string",
 	"bitmap", "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow",
 	"blocking", "dangerous", "connection", "transaction", "scripting",
 }
 
-// CategoryNames are all ACL categories in Redis's order, without '@'.
+// CategoryNames returns the names of all ACL categories in Redis's order, without the '@'.
 func CategoryNames() []string { return categoryNames[:] }
 
-// AppendNames appends the names of the categories in c, without '@'.
+// AppendNames appends the names of the categories in c to dst, without the '@'.
 func (c Category) AppendNames(dst []string) []string {
 	for i, name := range categoryNames {
 		if c&(1<<i) != 0 {
@@ -20,8 +20,8 @@ func (c Category) AppendNames(dst []string) []string {
 	return dst
 }
 
-// ParseCategory finds a category by its name in any case, without '@'. It
-// answers 0 for a name that is none.
+// ParseCategory returns the category with the given name, which is case-insensitive and has no '@'. It returns 0 for an
+// unknown name.
 func ParseCategory(name []byte) Category {
 	for i, known := range categoryNames {
 		if equalFold(name, known) {
@@ -31,7 +31,7 @@ func ParseCategory(name []byte) Category {
 	return 0
 }
 
-// impliedCategories are those that a flag brings with it.
+// impliedCategories maps command flags to the categories that they imply.
 var impliedCategories = [...]struct {
 	flag Flag
 	cat  Category
@@ -43,9 +43,8 @@ var impliedCategories = [...]struct {
 	{Blocking, CatBlocking},
 }
 
-// Categories are the ACL categories of the command: those of the row and those
-// that its flags imply. Scripting commands that only read are not in @read, and
-// what is not @fast is @slow.
+// Categories returns the command's ACL categories: those declared in the spec and those implied by its flags. Read-only
+// scripting commands are not in @read, and every command that is not @fast is @slow.
 func (r *Spec) Categories() Category {
 	cats := r.ACL
 	for _, implied := range impliedCategories {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// check finds what contradicts itself in a row, so that no layer meets it later.
+// check validates a spec, so that no other layer has to handle an inconsistent one.
 func (r *Spec) check(container *Spec) error {
 	if err := r.checkName(); err != nil {
 		return err
@@ -33,14 +33,14 @@ func (r *Spec) checkName() error {
 		return errors.New("has no name")
 	}
 	if r.Flags&Internal != 0 {
-		return nil // no client says it, so nothing limits it
+		return nil // clients cannot send internal commands, so their names are unrestricted
 	}
 	if len(r.Name) > maxName {
 		return fmt.Errorf("name is longer than %d bytes", maxName)
 	}
 	for _, c := range []byte(r.Name) {
 		if c == '|' || c <= ' ' || c > '~' || ('A' <= c && c <= 'Z') {
-			return fmt.Errorf("name has %q", c)
+			return fmt.Errorf("name contains invalid character %q", c)
 		}
 	}
 	return nil
@@ -48,13 +48,13 @@ func (r *Spec) checkName() error {
 
 func (r *Spec) checkRoute() error {
 	if r.Route == RouteSingle && r.fixedKey() == 0 {
-		return errors.New("routed by its only key, but has not exactly one key at a fixed place")
+		return errors.New("RouteSingle requires exactly one key at a fixed position")
 	}
 	if r.Merge != MergeNone && r.Route != RouteFanOut && r.Route != RouteBroadcast {
-		return errors.New("has a merge policy, but its route merges nothing")
+		return errors.New("a merge policy requires RouteFanOut or RouteBroadcast")
 	}
 	if r.NodeScoped && r.Route != RouteBroadcast && r.Route != RouteLocal {
-		return errors.New("is about one node for some clients, but its route is by keys")
+		return errors.New("NodeScoped requires RouteBroadcast or RouteLocal")
 	}
 	return nil
 }
@@ -67,11 +67,11 @@ func (r *Spec) checkKeys() error {
 			return fmt.Errorf("key spec %d: %w", i, err)
 		}
 		if spec.Begin.Index >= minArgs && spec.Find.Last >= 0 {
-			return fmt.Errorf("key spec %d: begins at %d, which arity %d does not ensure", i, spec.Begin.Index, r.Arity)
+			return fmt.Errorf("key spec %d: begins at index %d, which arity %d does not guarantee", i, spec.Begin.Index, r.Arity)
 		}
 	}
 	if _, movable := r.legacy(); movable != (r.Flags&MovableKeys != 0) {
-		return fmt.Errorf("flag movablekeys is %t, but key specs say %t", !movable, movable)
+		return fmt.Errorf("flag movablekeys is %t, but the key specs imply %t", !movable, movable)
 	}
 	return nil
 }
@@ -81,15 +81,15 @@ func (s *KeySpec) check() error {
 	case s.unknown():
 		return nil
 	case s.Begin.Index < 0 || (s.Begin.Index > 0) == (s.Begin.Keyword != ""):
-		return errors.New("begins neither at an index nor after a keyword")
+		return errors.New("must begin either at an index or after a keyword")
 	case s.Begin.Keyword != "" && s.Begin.StartFrom == 0:
-		return errors.New("looks for its keyword from word 0")
+		return errors.New("keyword search starts at argument 0")
 	case s.Find.Step < 1:
 		return errors.New("has no step")
 	case s.Find.ByCount && (s.Find.KeyNum < 0 || s.Find.First <= s.Find.KeyNum):
-		return errors.New("has its first key before the count of keys")
+		return errors.New("first key precedes the key count")
 	case s.Find.Limit < 0 || (s.Find.Limit > 0 && s.Find.Last != -1):
-		return errors.New("has a limit, but not the last key at -1")
+		return errors.New("a limit requires the last key to be -1")
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (r *Spec) checkArgs(args []Arg) error {
 		case arg.Name == "" || arg.Type == "":
 			return fmt.Errorf("argument %d has no name or no type", i)
 		case nested != (len(arg.Args) > 0):
-			return fmt.Errorf("argument %q: its type and its arguments do not fit", arg.Name)
+			return fmt.Errorf("argument %q: nested arguments do not match its type", arg.Name)
 		case arg.showsKeySpec() && (arg.KeySpec < 0 || arg.KeySpec >= len(r.Keys)):
 			return fmt.Errorf("argument %q: no key spec %d", arg.Name, arg.KeySpec)
 		}
@@ -113,5 +113,5 @@ func (r *Spec) checkArgs(args []Arg) error {
 	return nil
 }
 
-// showsKeySpec tells whether COMMAND DOCS names the argument's key spec.
+// showsKeySpec reports whether COMMAND DOCS includes the argument's key spec index.
 func (a *Arg) showsKeySpec() bool { return a.Type == ArgKey || a.KeySpec != 0 }

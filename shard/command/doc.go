@@ -1,11 +1,8 @@
-// Package command is the command table: one declarative Row a command, from
-// which everything that is known about a command without running it is
-// derived: arity and subcommand errors, key positions, COMMAND's answers, ACL
-// categories, what MULTI and scripts admit, and the route that the gateway
-// switches on.
+// Package command implements the command table. Each command has one declarative Spec, from which everything that can
+// be known without running the command is derived: arity and subcommand errors, key positions, the replies to COMMAND,
+// ACL categories, whether MULTI and scripts allow it, and the route by which the gateway dispatches it.
 //
-// Rows stand next to their handlers, in explicit lists; NewTable joins the
-// lists, refuses rows that contradict themselves, and gives each row a dense
-// ID, so that every layer can keep its handlers in a slice. The package does no
-// I/O, and a Table never changes, so all goroutines may share it.
+// Specs are declared next to their handlers and collected in explicit lists. NewTable merges the lists, rejects
+// inconsistent specs, and assigns each command a dense ID, so that every layer can keep its handlers in a slice. The
+// package does no I/O, and a Table is immutable and safe for concurrent use.
 package command

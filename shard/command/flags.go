@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// flagNames are the flags that COMMAND INFO prints, in the order of the flags.
-// The empty ones exist but are not shown, as in Redis.
+// flagNames holds the names that COMMAND INFO prints, indexed by the bit number of a Flag. Flags with an empty name are
+// hidden, as in Redis.
 var flagNames = [...]string{
 	"write", "readonly", "denyoom", "module", "admin", "pubsub", "noscript",
 	"blocking", "loading", "stale", "skip_monitor", "skip_slowlog", "asking",
@@ -24,8 +24,8 @@ func (f Flag) AppendNames(dst []string) []string {
 	return dst
 }
 
-// accessNames are in the order in which COMMAND INFO prints key spec flags,
-// which begins with RO where KeyAccess begins with RW.
+// accessNames lists the key spec flags in the order in which COMMAND INFO prints them. That order starts with RO,
+// whereas the KeyAccess constants start with RW.
 var accessNames = [...]struct {
 	access KeyAccess
 	name   string
@@ -45,8 +45,8 @@ func (a KeyAccess) AppendNames(dst []string) []string {
 	return dst
 }
 
-// FullName is the name that error texts and COMMAND use: "get", or
-// "config|get" for a subcommand, whose container is parent.
+// FullName returns the name used in error messages and by COMMAND, such as "get" or "config|get". parent is the
+// container of a subcommand, or nil.
 func (r *Spec) FullName(parent *Spec) string {
 	if parent == nil {
 		return r.Name
@@ -59,8 +59,7 @@ func (r *Spec) FullName(parent *Spec) string {
 // EVAL, FCALL and PUBLISH do not have it, and PFCOUNT even has the ReadOnly flag although it updates its key.
 func (r *Spec) CannotWrite() bool { return r.Flags&(ReadOnly|Write|MayReplicate) == ReadOnly }
 
-// AdmitsArity tells whether a command of this row may have words words, its
-// own name (and its container's) included.
+// AcceptsArgCount reports whether the command accepts argc arguments, counting its own name and that of its container.
 func (r *Spec) AcceptsArgCount(argc int) bool {
 	if r.Arity >= 0 {
 		return argc == r.Arity
@@ -68,8 +67,8 @@ func (r *Spec) AcceptsArgCount(argc int) bool {
 	return argc >= -r.Arity
 }
 
-// NamesTime tells whether words may name a time of day, as EXPIREAT and SET with EXAT do. list
-// are a command's documented arguments.
+// HasAbsoluteTime reports whether args may contain a Unix timestamp, as those of EXPIREAT and SET with EXAT do. docs is
+// the command's documented argument list.
 func HasAbsoluteTime(docs []Arg, args [][]byte) bool {
 	for i := range docs {
 		a := &docs[i]

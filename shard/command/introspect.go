@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// WriteCount answers COMMAND COUNT: the commands without subcommands.
+// WriteCount writes the reply to COMMAND COUNT, which does not count subcommands.
 func (t *Table) WriteCount(w *reply.Writer) { w.Int(int64(len(t.top))) }
 
-// WriteList answers COMMAND LIST; filter is what follows LIST: nothing, or
-// FILTERBY and MODULE, ACLCAT or PATTERN with its argument.
+// WriteList writes the reply to COMMAND LIST. filter holds the arguments after LIST: either none, or FILTERBY followed
+// by MODULE, ACLCAT or PATTERN and a value.
 func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 	matches, ok := listFilter(filter)
 	if !ok {
@@ -44,7 +44,7 @@ func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	by, wanted := args[1], args[2]
 	switch {
 	case equalFold(by, "module"):
-		// No module can be loaded, so none has a command.
+		// Troupe cannot load modules, so no command matches.
 		return func(*Info) bool { return false }, true
 	case equalFold(by, "aclcat"):
 		cat := ParseCategory(wanted)
@@ -58,15 +58,14 @@ func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	}
 }
 
-// The answers of COMMAND GETKEYS to commands that it cannot take apart.
+// Errors of COMMAND GETKEYS.
 const (
 	errNoSuchCommand reply.Error = "ERR Invalid command specified"
 	errNoKeys        reply.Error = "ERR The command has no key arguments"
 	errArgCount      reply.Error = "ERR Invalid number of arguments specified for command"
 )
 
-// WriteGetKeys answers COMMAND GETKEYS; args, at least one word, are the
-// command that it is asked about.
+// WriteGetKeys writes the reply to COMMAND GETKEYS. args is the command to inspect and must not be empty.
 func (t *Table) WriteGetKeys(w *reply.Writer, args [][]byte) {
 	keys, err := t.keysOf(args)
 	if err != "" {
@@ -79,7 +78,7 @@ func (t *Table) WriteGetKeys(w *reply.Writer, args [][]byte) {
 	}
 }
 
-// WriteGetKeysAndFlags answers COMMAND GETKEYSANDFLAGS, see WriteGetKeys.
+// WriteGetKeysAndFlags writes the reply to COMMAND GETKEYSANDFLAGS. args is as in WriteGetKeys.
 func (t *Table) WriteGetKeysAndFlags(w *reply.Writer, args [][]byte) {
 	keys, err := t.keysOf(args)
 	if err != "" {
@@ -114,29 +113,29 @@ func (t *Table) keysOf(args [][]byte) ([]KeyPos, reply.Error) {
 	return keys, ""
 }
 
-// commandHelp is what COMMAND HELP lists.
+// commandHelp holds the lines of COMMAND HELP.
 var commandHelp = []string{
 	"(no subcommand)",
-	"    What is known about every command.",
+	"    Show details of every command.",
 	"COUNT",
-	"    How many commands there are.",
+	"    Show the number of commands.",
 	"LIST [FILTERBY <MODULE <name>|ACLCAT <category>|PATTERN <pattern>>]",
-	"    The names of the commands, all or those that a filter admits.",
+	"    List command names, optionally filtered.",
 	"INFO [<command-name> ...]",
-	"    What is known about the named commands, or about every one.",
+	"    Show details of the named commands, or of every command if none is named.",
 	"DOCS [<command-name> ...]",
-	"    The documentation of the named commands, or of every one.",
+	"    Show documentation for the named commands, or for every command if none is named.",
 	"GETKEYS <full-command>",
-	"    The keys among the words of a command.",
+	"    List the key arguments of a command.",
 	"GETKEYSANDFLAGS <full-command>",
-	"    The keys among the words of a command, and what becomes of each.",
+	"    List the key arguments of a command, with the access flags of each.",
 }
 
-// WriteCommandHelp answers COMMAND HELP; name is the word COMMAND as it was said.
+// WriteCommandHelp writes the reply to COMMAND HELP. name is the command name as the client sent it.
 func WriteCommandHelp(w *reply.Writer, name []byte) { WriteHelp(w, name, commandHelp) }
 
-// WriteHelp answers the HELP of any container: a header with its name as it was
-// said, the lines, and HELP itself.
+// WriteHelp writes the reply to the HELP subcommand of any container: a header with name, the given lines, and an entry
+// for HELP itself.
 func WriteHelp(w *reply.Writer, name []byte, lines []string) {
 	w.Array(len(lines) + 3)
 	w.Simple(string(bytes.ToUpper(name)) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
@@ -147,7 +146,7 @@ func WriteHelp(w *reply.Writer, name []byte, lines []string) {
 	w.Simple("    Prints this help.")
 }
 
-// writeNames writes a set of status replies, each after prefix.
+// writeNames writes names as a set of simple strings, each with the given prefix.
 func writeNames(w *reply.Writer, prefix string, names []string) {
 	w.Set(len(names))
 	for _, name := range names {

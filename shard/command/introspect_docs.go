@@ -2,8 +2,8 @@ package command
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// WriteDocs answers COMMAND DOCS for those of the named commands that are
-// there, or for all when names is empty.
+// WriteDocs writes the reply to COMMAND DOCS for the named commands, skipping unknown ones, or for all commands if
+// names is empty.
 func (t *Table) WriteDocs(w *reply.Writer, names [][]byte) {
 	infos := t.top
 	if len(names) > 0 {
@@ -69,7 +69,7 @@ func (i *Info) docFlags() (flags []string) {
 	return flags
 }
 
-// docsFields is how many pairs writeDocs writes.
+// docsFields returns the number of map entries that writeDocs writes.
 func (i *Info) docsFields() int {
 	return countTrue(i.Summary != "", i.Since != "", i.Group != "", i.Complexity != "",
 		len(i.docFlags()) > 0, i.Deprecated != "", i.ReplacedBy != "",
@@ -108,8 +108,8 @@ func (a *Arg) write(w *reply.Writer) {
 	}
 }
 
-// showsToken tells whether the argument has a token; a pure token may be empty
-// (MIGRATE's key, where KEYS names the keys).
+// showsToken reports whether the argument has a token. A pure token may be empty, like MIGRATE's key when the KEYS
+// option is used.
 func (a *Arg) showsToken() bool { return a.Token != "" || a.Type == ArgPureToken }
 
 func (a *Arg) flagNames() (flags []string) {
@@ -125,7 +125,7 @@ func (a *Arg) flagNames() (flags []string) {
 	return flags
 }
 
-// writeText writes a pair, or nothing for an empty text.
+// writeText writes a map entry, unless text is empty.
 func writeText(w *reply.Writer, name, text string) {
 	if text == "" {
 		return

@@ -2,11 +2,11 @@ package command
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// infoFields is how many elements COMMAND INFO has for a command.
+// infoFields is the number of elements that COMMAND INFO returns per command.
 const infoFields = 10
 
-// WriteInfo answers COMMAND INFO for the named commands, with a null for each
-// that is not there, or COMMAND for all when names is empty.
+// WriteInfo writes the reply to COMMAND INFO, with a null for each unknown name. If names is empty, it describes all
+// commands, as COMMAND does.
 func (t *Table) WriteInfo(w *reply.Writer, names [][]byte) {
 	if len(names) == 0 {
 		w.Array(len(t.top))
@@ -103,7 +103,7 @@ func (s *KeySpec) writeFind(w *reply.Writer) {
 	}
 }
 
-// writeRule begins a rule of a key spec, whose fields must follow.
+// writeRule writes the header of a key spec rule. The caller must write its fields next.
 func writeRule(w *reply.Writer, kind string, fields int) {
 	w.Map(2)
 	w.BulkString("type")

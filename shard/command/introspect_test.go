@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// TestHelpForm: the frame around a container's help lines is Redis's.
+// TestHelpFormat verifies that the header and footer of a container's help match Redis.
 func TestHelpFormat(t *testing.T) {
 	w := &reply.Writer{}
 	command.WriteHelp(w, []byte("obJect"), []string{"A", "    b"})
@@ -19,18 +19,18 @@ func TestHelpFormat(t *testing.T) {
 	}
 }
 
-// TestCommandHelpNamesEverySubcommand keeps the help beside the table.
+// TestCommandHelpNamesEverySubcommand keeps the help text in step with the table.
 func TestCommandHelpNamesEverySubcommand(t *testing.T) {
 	w := &reply.Writer{}
 	command.WriteCommandHelp(w, []byte("command"))
 	for _, sub := range recordedTable(t).Lookup([]byte("command")).Subs() {
 		if !strings.Contains(string(w.Buf), "\r\n+"+strings.ToUpper(sub.Name)) {
-			t.Errorf("COMMAND HELP does not name %s", sub.Name)
+			t.Errorf("COMMAND HELP does not mention %s", sub.Name)
 		}
 	}
 }
 
-// TestDocsForm: what only some commands have comes in Redis's order and types.
+// TestDocsFormat verifies that the optional fields of COMMAND DOCS have Redis's order and types.
 func TestDocsFormat(t *testing.T) {
 	spec := &command.Spec{
 		Name: "old", Group: command.GroupGeneric, Since: "1.0.0", Summary: "s", Complexity: "c", Arity: 2,
@@ -54,7 +54,7 @@ func TestDocsFormat(t *testing.T) {
 	}
 }
 
-// plain leaves out the lengths of bulk strings and the line ends.
+// plain removes the lengths of bulk strings and replaces line breaks with spaces.
 func plain(resp []byte) string {
 	var b strings.Builder
 	for _, line := range strings.SplitAfter(string(resp), "\r\n") {

@@ -1,11 +1,11 @@
 package command
 
-// keyFinder appends the keys of a command whose specs do not suffice. args hold
-// at least the words that the command's arity asks for.
+// keyFinder appends the keys of a command that its key specs cannot fully describe. args has at least as many elements
+// as the command's arity requires.
 type keyFinder func(args [][]byte, dst []KeyPos) []KeyPos
 
-// keyFinders are for the commands whose specs say so themselves: they are
-// unknown, incomplete, or of variable flags. Redis has procedures for the same.
+// keyFinders covers the commands whose key specs are unknown, incomplete or have variable flags. Redis uses dedicated
+// functions for the same commands.
 var keyFinders = map[string]keyFinder{
 	"sort":     sortKeys,
 	"sort_ro":  sortReadKeys,
@@ -14,13 +14,13 @@ var keyFinders = map[string]keyFinder{
 	"bitfield": bitfieldKeys,
 }
 
-// sortReadKeys finds the key that is sorted; those of BY and GET come out of its
-// elements.
+// sortReadKeys finds the key being sorted. The keys of BY and GET depend on its elements and cannot be known in
+// advance.
 func sortReadKeys(_ [][]byte, dst []KeyPos) []KeyPos {
 	return append(dst, KeyPos{1, RO | Access})
 }
 
-// sortKeys adds what the last STORE names.
+// sortKeys also finds the destination of the last STORE option.
 func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	dst = sortReadKeys(args, dst)
 	store := 0
@@ -31,7 +31,7 @@ func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 		case equalFold(args[i], "get"), equalFold(args[i], "by"):
 			i++
 		case equalFold(args[i], "store") && i+1 < len(args):
-			store = i + 1 // not skipped: Redis reads "STORE STORE x" as x
+			store = i + 1 // do not skip it: Redis reads "STORE STORE x" as x
 		}
 	}
 	if store > 0 {
@@ -40,8 +40,8 @@ func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	return dst
 }
 
-// migrateFirstOption is where the options of MIGRATE begin, and migrateKeyArg
-// where the key stands; it is empty where KEYS names the keys.
+// migrateKeyArg is the position of MIGRATE's key, which is empty when the KEYS option is used. migrateFirstOption is
+// the position of its first option.
 const (
 	migrateKeyArg      = 3
 	migrateFirstOption = 6
@@ -52,7 +52,7 @@ func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	for i := migrateFirstOption; i < len(args); i++ {
 		if equalFold(args[i], "keys") {
 			if len(args[migrateKeyArg]) > 0 {
-				return dst // both forms at once: the handler refuses it
+				return dst // both forms were given, which the handler rejects
 			}
 			first, end = i+1, len(args)
 			break
@@ -70,7 +70,7 @@ func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	return dst
 }
 
-// setKeys tells SET that reads from SET that does not.
+// setKeys finds the key of SET, whose access flags depend on the GET option.
 func setKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	for _, option := range args[3:] {
 		if equalFold(option, "get") {
@@ -80,7 +80,7 @@ func setKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	return append(dst, KeyPos{1, OW | Update})
 }
 
-// bitfieldKeys tells BITFIELD that only reads from BITFIELD that may write.
+// bitfieldKeys finds the key of BITFIELD, which is read-only if no operation can write.
 func bitfieldKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	for i := 2; i < len(args); i++ {
 		rest := len(args) - i - 1

@@ -7,16 +7,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// KeyPos is a key among a command's words.
+// KeyPos locates a key among a command's arguments.
 type KeyPos struct {
-	Pos    int // index into the words; the command's name is 0
+	Pos    int // index into the arguments; the command name is at 0
 	Access KeyAccess
 }
 
-// ErrInvalidArgs is the answer to arguments among which no key can be found.
+// ErrInvalidArgs is the error for arguments from which the keys cannot be determined.
 const ErrInvalidArgs reply.Error = "ERR Invalid arguments specified for command"
 
-// HasKeys tells whether the command can have keys at all.
+// HasKeys reports whether the command can take keys.
 func (r *Spec) HasKeys() bool {
 	for i := range r.Keys {
 		if r.Keys[i].Access&NotKey == 0 {
@@ -26,15 +26,12 @@ func (r *Spec) HasKeys() bool {
 	return false
 }
 
-// Keys appends the keys of a command to dst, in the order in which COMMAND
-// GETKEYS gives them, a key as often as it is named. args are the command's
-// words, in a number that info's arity admits. Every position is within args,
-// whatever they say.
+// Keys appends the keys of a command to dst, in the order of COMMAND GETKEYS and including duplicates. The number of
+// args must satisfy info's arity. Every returned position is a valid index into args, whatever args contains.
 //
-// ErrInvalidArgs is for arguments that do not say which the keys are though the
-// command needs some. Those that can be told all the same are appended: PFMERGE
-// with a destination only is such a case, and a legal command, so a router goes
-// by the keys that it gets and leaves the refusal to the handler.
+// Keys returns ErrInvalidArgs if the command requires keys but args does not fully determine them. Any keys that can be
+// determined are still appended. PFMERGE with only a destination is such a case, yet is a legal command, so a router
+// should use the keys that it gets and leave any rejection to the handler.
 func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 	if info.KeyPos > 0 && info.find == nil {
 		if info.KeyPos >= len(args) {
@@ -59,8 +56,8 @@ func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 	return dst, ErrInvalidArgs
 }
 
-// specKeys finds keys by the row's specs; fit tells whether all of them fit the
-// arguments and suffice for them.
+// specKeys finds keys using the command's key specs. complete reports whether every key spec matched the arguments and
+// fully described them.
 func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, complete bool) {
 	complete = true
 	for i := range r.Keys {
@@ -86,7 +83,7 @@ func (r *Spec) specKeys(args [][]byte, dst []KeyPos) (keys []KeyPos, complete bo
 	return dst, complete
 }
 
-// begin is where the search for keys begins; 0: the keyword is not there.
+// begin returns the position at which the search for keys starts, or 0 if the keyword is absent.
 func (s *KeySpec) begin(args [][]byte) int {
 	if s.Begin.Keyword == "" {
 		return s.Begin.Index
@@ -107,8 +104,8 @@ func (s *KeySpec) begin(args [][]byte) int {
 	return 0
 }
 
-// bounds are the first and last position of keys that begin at begin. They are
-// within args unless ok is false.
+// bounds returns the positions of the first and last key, given the position at which the search starts. If ok is true,
+// both are valid indexes into args.
 func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 	first = begin
 	switch {
@@ -122,7 +119,7 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 			return 0, 0, false
 		}
 		first += s.Find.First
-		// Redis keeps 32 bits of the count, and GETKEYS shows it.
+		// Redis truncates the count to 32 bits, which is visible in GETKEYS.
 		last = first + int(int32(count)) - 1
 	case s.Find.Last >= 0:
 		last = first + s.Find.Last
@@ -134,9 +131,8 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 	return first, last, last < len(args) && first <= last
 }
 
-// looseKeys is what Redis falls back to where a count of keys is not written
-// as it should be ("+2", " 2", "2x"): it reads the number that the word begins
-// with, and the keys so found have no known access.
+// lenientKeys mirrors Redis's fallback for a malformed key count such as "+2", " 2" or "2x": it uses the number at the
+// start of the argument. Keys found this way have no access flags.
 func (r *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	store, counted := 0, (*KeySpec)(nil)
 	for i := range r.Keys {
@@ -167,8 +163,8 @@ func (r *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	return dst
 }
 
-// leadingInt reads a decimal number at the beginning of b, after white space,
-// and ignores what follows, as C's atoi does; it keeps 32 bits of 64.
+// leadingInt parses a decimal number at the start of b like C's atoi: it skips leading white space and ignores whatever
+// follows the digits. The 64-bit result is truncated to 32 bits.
 func leadingInt(b []byte) int32 {
 	i := 0
 	for i < len(b) && (b[i] == ' ' || ('\t' <= b[i] && b[i] <= '\r')) {
@@ -184,9 +180,9 @@ func leadingInt(b []byte) int32 {
 		digit := int64(b[i] - '0')
 		if v > (math.MaxInt64-digit)/10 {
 			if negative {
-				return 0 // the low half of the least 64-bit number
+				return 0 // low half of math.MinInt64
 			}
-			return -1 // the low half of the greatest
+			return -1 // low half of math.MaxInt64
 		}
 		v = v*10 + digit
 	}
@@ -196,7 +192,7 @@ func leadingInt(b []byte) int32 {
 	return int32(v)
 }
 
-// sameWord compares without case; keyword is as a row writes it, in any case.
+// equalFold reports whether its arguments are equal, ignoring the case of ASCII letters.
 func equalFold(word []byte, keyword string) bool {
 	if len(word) != len(keyword) {
 		return false

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// hostileWord is a word that a client may say where keys are looked for.
+// hostileArg generates arguments that are likely to confuse the search for keys.
 func hostileArg() *rapid.Generator[[]byte] {
 	return rapid.OneOf(
 		rapid.SampledFrom([][]byte{
@@ -49,9 +49,9 @@ func hostileCommand(table *command.Table) *rapid.Generator[[][]byte] {
 	})
 }
 
-// TestKeysAreWithinHostileArguments holds for whatever arguments of a legal
-// number: positions are within them and in no number beyond them, nothing that
-// dst held is touched, and GETKEYS and its flags agree.
+// TestKeysAreWithinHostileArguments verifies, for arbitrary arguments that satisfy the arity, that key positions are
+// valid and bounded in number, that the existing contents of dst are untouched, and that Keys and COMMAND GETKEYS agree
+// on errors.
 func TestKeysAreWithinHostileArguments(t *testing.T) {
 	table := recordedTable(t)
 	commands := hostileCommand(table)
@@ -64,19 +64,19 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 		marker := command.KeyPos{Pos: math.MaxInt, Access: command.NotKey}
 		got, err := command.Keys(info, args, []command.KeyPos{marker})
 		if got[0] != marker {
-			t.Fatalf("%q: changed what dst held", args)
+			t.Fatalf("%q: modified the existing contents of dst", args)
 		}
 		keys := got[1:]
 		if len(keys) > 2*len(args) {
-			t.Fatalf("%q: %d keys", args, len(keys))
+			t.Fatalf("%q: too many keys: %d", args, len(keys))
 		}
 		for _, key := range keys {
 			if key.Pos < 1 || key.Pos >= len(args) {
-				t.Fatalf("%q: key at %d", args, key.Pos)
+				t.Fatalf("%q: key position %d is out of range", args, key.Pos)
 			}
 		}
 		if err != nil && err != command.ErrInvalidArgs {
-			t.Fatalf("%q: error %v", args, err)
+			t.Fatalf("%q: unexpected error %v", args, err)
 		}
 		if err == nil && len(keys) == 0 && info.Flags&command.NoMandatoryKeys == 0 {
 			t.Fatalf("%q: neither keys nor an error", args)
@@ -84,13 +84,13 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 		w := reply.Writer{}
 		table.WriteGetKeys(&w, args)
 		if (err != nil) != (w.Errs > 0) {
-			t.Fatalf("%q: GETKEYS answers %q, Keys %v", args, w.Buf, err)
+			t.Fatalf("%q: GETKEYS replies %q, but Keys returns %v", args, w.Buf, err)
 		}
 	})
 }
 
-// TestKeysOfRefusedArguments: a router gets the keys that can be told, the
-// handler refuses the rest (or does not: the first is legal).
+// TestKeysOfInvalidArguments verifies that a router gets the keys that can be determined. Rejecting the command is left
+// to the handler, and the first case is in fact legal.
 func TestKeysOfInvalidArguments(t *testing.T) {
 	table := recordedTable(t)
 	for line, want := range map[string][]int{
@@ -118,7 +118,7 @@ func TestKeysOfInvalidArguments(t *testing.T) {
 	}
 }
 
-// TestHugeCountAllocatesNothing: a count that lies costs no memory.
+// TestHugeCountAllocatesNothing verifies that a bogus key count does not cause allocations.
 func TestHugeCountAllocatesNothing(t *testing.T) {
 	table := recordedTable(t)
 	dst := make([]command.KeyPos, 0, 4)
@@ -126,7 +126,7 @@ func TestHugeCountAllocatesNothing(t *testing.T) {
 		args := splitArgs(line)
 		info, _ := table.Resolve(args)
 		if n := testing.AllocsPerRun(10, func() { _, _ = command.Keys(info, args, dst) }); n > 1 {
-			t.Errorf("%s: %v allocations; one may hold the error", line, n)
+			t.Errorf("%s: %v allocations, want at most one for the error", line, n)
 		}
 	}
 }

@@ -1,12 +1,11 @@
 package command
 
-// unknown tells that no rule finds the spec's keys.
+// unknown reports whether the key spec has no rule for finding its keys.
 func (s *KeySpec) unknown() bool {
 	return s.Begin == Begin{} && s.Find == Find{}
 }
 
-// needsFinder tells that the row's specs alone do not say which keys there are
-// and what becomes of them.
+// needsFinder reports whether the key specs alone cannot determine the command's keys and their access flags.
 func (r *Spec) needsFinder() bool {
 	for i := range r.Keys {
 		if r.Keys[i].unknown() || r.Keys[i].insufficient() {
@@ -16,17 +15,17 @@ func (r *Spec) needsFinder() bool {
 	return false
 }
 
-// insufficient tells that the spec itself says that it finds too few keys, or
-// that what becomes of them depends on the arguments.
+// insufficient reports whether the key spec is flagged as missing some keys, or as having access flags that depend on
+// the arguments.
 func (s *KeySpec) insufficient() bool { return s.Access&(Incomplete|VariableFlags) != 0 }
 
-// plainRange tells that the spec is a range at a fixed index.
+// plainRange reports whether the key spec is a range that starts at a fixed index.
 func (s *KeySpec) plainRange() bool {
 	return s.Begin.Index > 0 && !s.Find.ByCount
 }
 
-// fixedKey is the position of the only key of a command that always has exactly
-// this one; 0 for any other command.
+// fixedKey returns the position of the key if the command always takes exactly one key at a fixed position, and 0
+// otherwise.
 func (r *Spec) fixedKey() int {
 	if len(r.Keys) != 1 {
 		return 0
@@ -38,12 +37,11 @@ func (r *Spec) fixedKey() int {
 	return spec.Begin.Index
 }
 
-// legacyKeys is the one range that COMMAND INFO gave for a command's keys before
-// there were key specs: last is absolute, or negative from the end.
+// legacyKeys is the single key range that COMMAND INFO reported before Redis had key specs. last is an absolute
+// position, or counts from the end if it is negative.
 type legacyKeys struct{ first, last, step int }
 
-// legacy joins the row's specs into one range. movable tells that the range
-// does not cover all keys.
+// legacy merges the key specs into a single range. movable reports whether there are keys outside that range.
 func (r *Spec) legacy() (keys legacyKeys, movable bool) {
 	if len(r.Keys) == 0 {
 		return legacyKeys{}, false
@@ -63,7 +61,7 @@ func (r *Spec) legacy() (keys legacyKeys, movable bool) {
 			keys = legacyKeys{spec.Begin.Index, spec.lastPos(), 1}
 			continue
 		}
-		// From the end is later than any position from the beginning.
+		// A position relative to the end counts as later than any absolute position.
 		if keys.last >= 0 && (spec.lastPos() < 0 || spec.lastPos() > keys.last) {
 			keys.last = spec.lastPos()
 		}
@@ -71,12 +69,12 @@ func (r *Spec) legacy() (keys legacyKeys, movable bool) {
 	return keys, movable || keys.first == 0
 }
 
-// follows tells whether spec begins right behind keys, or is the first.
+// follows reports whether k is empty or spec starts immediately after it.
 func (k legacyKeys) follows(spec *KeySpec) bool {
 	return k.first == 0 || spec.Begin.Index == k.last+1
 }
 
-// lastPos is the last key's position, negative from the end.
+// lastPos returns the position of the last key. A negative result counts from the end.
 func (s *KeySpec) lastPos() int {
 	if s.Find.Last >= 0 {
 		return s.Begin.Index + s.Find.Last

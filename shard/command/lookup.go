@@ -2,27 +2,27 @@ package command
 
 import "encoding/binary"
 
-// maxName is the longest name of a command or subcommand that a client can
-// say; three machine words hold it. Redis's longest has 21 bytes.
+// maxName is the maximum length of a command or subcommand name that a client can use. It fits in three machine words;
+// the longest name in Redis has 21 bytes.
 const maxName = 24
 
-// word is a name in lower case, padded with zeros.
+// packedName is a lower-case name, padded with zeros.
 type packedName [3]uint64
 
-// nameIndex finds Infos by name: open addressing with linear probing, at most a
-// quarter full, so that most names are found at the first slot.
+// nameIndex maps names to Infos, using open addressing with linear probing. It is at most a quarter full, so most names
+// are found in the first slot.
 type nameIndex struct {
-	slots []nameSlot // a power of two
-	shift uint       // that takes the hash's highest bits
+	slots []nameSlot // the length is a power of two
+	shift uint       // selects the highest bits of a hash
 }
 
 type nameSlot struct {
 	name packedName
 	size uint64
-	info *Info // nil: free
+	info *Info // nil if the slot is free
 }
 
-// nameSlots is how many slots a name gets.
+// nameSlots is the number of slots allocated per name.
 const nameSlots = 4
 
 func newNameIndex(names int) nameIndex {
@@ -33,7 +33,7 @@ func newNameIndex(names int) nameIndex {
 	return nameIndex{slots: make([]nameSlot, 1<<bits), shift: 64 - bits}
 }
 
-// add enters info; it answers what stands under the same name already, or nil.
+// add inserts info and returns nil, or returns the existing entry if the name is already in use.
 func (x *nameIndex) add(info *Info) *Info {
 	if found := x.find([]byte(info.Name)); found != nil {
 		return found
@@ -47,7 +47,7 @@ func (x *nameIndex) add(info *Info) *Info {
 	return nil
 }
 
-// find answers nil for a name that is not there, and at once for an empty index.
+// find returns the Info with the given name, or nil. It also works on an empty index.
 func (x *nameIndex) find(name []byte) *Info {
 	if len(name) > maxName || len(x.slots) == 0 {
 		return nil
@@ -64,7 +64,7 @@ func (x *nameIndex) find(name []byte) *Info {
 	}
 }
 
-// findShort finds a name of less than one word: those that clients say most.
+// findShort is the fast path for names shorter than 8 bytes, which include the most frequent commands.
 func (x *nameIndex) findShort(name, size uint64) *Info {
 	for i := hashName(packedName{name}, size) >> x.shift; ; i++ {
 		slot := &x.slots[i&uint64(len(x.slots)-1)]
@@ -74,20 +74,20 @@ func (x *nameIndex) findShort(name, size uint64) *Info {
 	}
 }
 
-// The multipliers are the fractions of the golden ratio and of the square
-// roots of 2 and 3: odd numbers with no pattern in their bits.
+// The multipliers are the fractional parts of the golden ratio and of the square roots of 2 and 3: odd numbers with no
+// pattern in their bits.
 const (
 	mixFirst  = 0x9e3779b97f4a7c15
 	mixSecond = 0x6a09e667f3bcc909
 	mixThird  = 0xbb67ae8584caa73b
 )
 
-// hashName mixes into the highest bits, the only ones that are used.
+// hashName returns a hash whose highest bits are well mixed. The other bits are not used.
 func hashName(name packedName, size uint64) uint64 {
 	return (name[0]^size)*mixFirst ^ name[1]*mixSecond ^ name[2]*mixThird
 }
 
-// packName reads name, of at most maxName bytes, as a lower-case word.
+// packName returns name in packed form, and its length, which must not exceed maxName.
 func packName(name []byte) (packedName, uint64) {
 	size := len(name)
 	if size < 8 {
@@ -104,12 +104,12 @@ func packName(name []byte) (packedName, uint64) {
 	return w, uint64(size)
 }
 
-// packTail reads the last n of at least 8 bytes, 0 <= n <= 8.
+// packTail loads the last n bytes of b, where 0 <= n <= 8 <= len(b).
 func packTail(b []byte, n int) uint64 {
 	return binary.LittleEndian.Uint64(b[len(b)-8:]) >> (8 * uint(8-n))
 }
 
-// packShort reads fewer than 8 bytes without a loop: two reads that may overlap.
+// packShort loads fewer than 8 bytes without a loop, using loads that may overlap.
 func packShort(b []byte) uint64 {
 	n := uint(len(b))
 	switch {
@@ -124,8 +124,8 @@ func packShort(b []byte) uint64 {
 	}
 }
 
-// lowerBytes turns the ASCII letters among eight bytes to lower case. A byte
-// plus 0x3f has its top bit set from 'A' on, and plus 0x25 from beyond 'Z' on.
+// lowerBytes converts the ASCII letters among the eight bytes of w to lower case. Adding 0x3f to a byte sets its top
+// bit if it is at least 'A', and adding 0x25 does so if it is greater than 'Z'.
 func lowerBytes(w uint64) uint64 {
 	const each = 0x0101010101010101
 	low := w & (0x7f * each)

@@ -1,37 +1,36 @@
 package command
 
-// Row is the declaration of one command, or of one subcommand of a container
-// command (CONFIG, OBJECT, ...). It never changes once a Table holds it.
+// Spec declares one command, or one subcommand of a container command such as CONFIG or OBJECT. It must not be modified
+// once it is in a Table.
 type Spec struct {
-	Name string // lower case; a subcommand's own word, without the container's
-	// Number names the command between nodes, for ever: nodes of other versions know it by
-	// that. A new command gets the next one that is free, see gateway/testdata/numbers.txt. 0 is for
-	// tests, whose nodes have one table: it gets a number above all others.
+	Name string // lower case; for a subcommand, without the container's name
+	// Number identifies the command between nodes and must never change, because nodes of other versions rely on it. A
+	// new command gets the next free number; see gateway/testdata/numbers.txt. Only tests, whose nodes share one table,
+	// may leave it 0, in which case the table assigns a number above all others.
 	Number     uint16
 	Group      Group
-	Since      string // Redis version that introduced it
+	Since      string // Redis version that introduced the command
 	Summary    string // one line, for COMMAND DOCS
 	Complexity string // for COMMAND DOCS
-	Arity      int    // words, the command's own included; negative: at least that many
+	Arity      int    // number of arguments including the name; if negative, the minimum
 	Flags      Flag
-	ACL        Category // beyond those that Flags imply, see Row.Categories
+	ACL        Category // in addition to those implied by Flags; see Spec.Categories
 	Keys       []KeySpec
 	Tips       []string
 	Route      Route
 	Merge      Merge
-	// OfNode tells that at a port of a Redis Cluster the command is about this node alone,
-	// its shards, clients and channels: clients that are made for clusters say it to every
-	// node and put the answers together.
+	// NodeScoped means that on the cluster-mode port the command covers only this node's shards, clients and channels,
+	// because cluster-mode clients send it to every node and merge the replies themselves.
 	NodeScoped bool
 	Args       []Arg
 	History    []Change // for COMMAND DOCS, oldest first
-	Deprecated string   // Redis version that advised against it; empty: none did
+	Deprecated string   // Redis version that deprecated the command, if any
 	ReplacedBy string   // what to use instead, for a deprecated command
-	SysCmd     bool     // documented as meant for servers, not for people
-	Subs       []*Spec  // for a container command
+	SysCmd     bool     // documented as internal to servers and not meant for users
+	Subs       []*Spec  // subcommands of a container command
 }
 
-// Change is one line of a command's history.
+// Change is one entry in a command's history.
 type Change struct {
 	Since string // Redis version
 	What  string
@@ -40,7 +39,7 @@ type Change struct {
 // Group is the documentation group of a command, as COMMAND DOCS names it.
 type Group string
 
-// The groups that Redis 7.0 knows.
+// The command groups of Redis 7.0.
 const (
 	GroupBitmap       Group = "bitmap"
 	GroupCluster      Group = "cluster"
@@ -60,10 +59,10 @@ const (
 	GroupTransactions Group = "transactions"
 )
 
-// Flag is a set of command flags. The first block is what COMMAND INFO prints.
+// Flag is a set of command flags.
 type Flag uint32
 
-// Flags that COMMAND INFO shows, in the order in which it shows them.
+// The command flags. Those before Internal are Redis's, in the order in which COMMAND INFO prints them.
 const (
 	Write Flag = 1 << iota
 	ReadOnly
@@ -87,51 +86,52 @@ const (
 	MovableKeys
 	AllowBusy
 
-	// Internal marks rows that only Troupe itself runs, as steps of sagas: no
-	// client can name them and COMMAND does not list them.
+	// Internal marks commands that only Troupe itself runs, as saga steps. Clients cannot call them, and COMMAND does
+	// not list them.
 	Internal
-	// Immediate marks what MULTI does not queue.
+	// Immediate marks commands that MULTI does not queue.
 	Immediate
-	// WhileSubscribed marks what a RESP2 client may send while it is subscribed.
+	// WhileSubscribed marks commands that a RESP2 client may send while it is subscribed.
 	WhileSubscribed
-	// Debugging marks what enable-debug-command guards.
+	// Debugging marks commands that require enable-debug-command.
 	Debugging
-	// Sessionless marks commands of RouteLocal that a script may run on any goroutine, as they need nothing of its connection.
+	// Sessionless marks RouteLocal commands that a script may run on any goroutine, because they use no connection
+	// state.
 	Sessionless
-	// BySHA marks what runs the script whose SHA1 is its first argument.
+	// BySHA marks commands that run the script whose SHA1 is their first argument.
 	BySHA
-	// Varies marks commands on one key whose result depends on more than their arguments and
-	// the key's value: on the time of day, on chance, or on other keys.
+	// Nondeterministic marks single-key commands whose result depends on more than their arguments and the key's value,
+	// namely on the current time, randomness or other keys.
 	Nondeterministic
 )
 
-// Route tells the router how a command travels. It is switched on once.
+// Route determines where a command is executed. The router switches on it in exactly one place.
 type Route uint8
 
 // The routes.
 const (
-	RouteRefuse    Route = iota // known, and refused with a clear error
-	RouteLocal                  // touches the connection or this node only
-	RouteSingle                 // one key, one shard
-	RouteFanOut                 // keys on several shards, merged
-	RouteBroadcast              // every shard, merged
-	RouteSaga                   // a program over several shards
-	RouteCatalog                // changes what the cluster agrees on
+	RouteRefuse    Route = iota // recognized, but rejected with a clear error
+	RouteLocal                  // affects only the connection or this node
+	RouteSingle                 // one key on one shard
+	RouteFanOut                 // keys on several shards; the replies are merged
+	RouteBroadcast              // every shard; the replies are merged
+	RouteSaga                   // a saga program that spans shards
+	RouteCatalog                // changes the catalog
 )
 
-// Merge tells how a FanOut's or Broadcast's replies become one.
+// Merge determines how the replies to a RouteFanOut or RouteBroadcast command are combined.
 type Merge uint8
 
 // The merge policies.
 const (
 	MergeNone    Merge = iota
-	MergeSum           // integers are added
-	MergeOK            // all must be OK
-	MergeConcat        // arrays are joined
-	MergeInOrder       // one reply a key, in the order of the keys
+	MergeSum           // integers are summed
+	MergeOK            // every reply must be OK
+	MergeConcat        // arrays are concatenated
+	MergeInOrder       // one reply per key, in key order
 )
 
-// KeyAccess is what a command does with the keys that a spec finds.
+// KeyAccess is a set of flags that describe what a command does with the keys of a key spec.
 type KeyAccess uint16
 
 // Key spec flags, as COMMAND INFO names them.
@@ -149,8 +149,8 @@ const (
 	VariableFlags
 )
 
-// KeySpec tells where the keys stand among the arguments. Positions count the
-// command's name as 0 (a subcommand's container as 0 too).
+// KeySpec describes where keys appear among the arguments. Position 0 is the command name or, for a subcommand, the
+// name of its container.
 type KeySpec struct {
 	Access KeyAccess
 	Begin  Begin
@@ -158,19 +158,19 @@ type KeySpec struct {
 	Notes  string
 }
 
-// Begin is where the search for keys begins: at Index or, when Keyword is not
-// empty, after that word, looked for from StartFrom (negative: from the end).
-// The zero value says that no rule can tell, only the command itself.
+// Begin describes where the search for keys starts: at Index or, if Keyword is not empty, after that keyword. The
+// keyword is searched for from StartFrom, which counts from the end if it is negative. The zero value means that only
+// the command itself can locate the keys.
 type Begin struct {
 	Index     int
 	Keyword   string
 	StartFrom int
 }
 
-// Find is how keys are found from the beginning: a range (Last relative to the
-// beginning, negative from the end of the arguments; Limit the divisor of the
-// rest, as Redis has it), or a count of keys at KeyNum with the first at First.
-// The zero value says that no rule can tell, only the command itself.
+// Find describes how to find the keys from the position given by Begin. With ByCount, the number of keys is at offset
+// KeyNum and the first key at offset First. Otherwise the keys form a range up to Last, which is relative to the start
+// or, if negative, to the end of the arguments; as in Redis, Limit divides the number of remaining arguments. The zero
+// value means that only the command itself can locate the keys.
 type Find struct {
 	ByCount bool
 	Last    int
@@ -180,7 +180,7 @@ type Find struct {
 	First   int
 }
 
-// Key1 is the spec of the many commands whose only key is argument 1.
+// Key1 returns the key specs of a command whose only key is argument 1.
 func Key1(access KeyAccess) []KeySpec {
 	return []KeySpec{{Access: access, Begin: Begin{Index: 1}, Find: Find{Step: 1}}}
 }
@@ -201,14 +201,14 @@ const (
 	ArgBlock     ArgType = "block"
 )
 
-// Arg is one documented argument; OneOf and Block hold arguments of their own.
+// Arg documents one argument. Arguments of type ArgOneOf and ArgBlock have nested arguments.
 type Arg struct {
 	Name          string
 	Type          ArgType
-	KeySpec       int // index into Row.Keys, for ArgKey; for others 0 means none
+	KeySpec       int // index into Spec.Keys; 0 means none unless Type is ArgKey
 	Token         string
 	Since         string
-	Deprecated    string // Redis version that advised against it
+	Deprecated    string // Redis version that deprecated the argument
 	Optional      bool
 	Multiple      bool
 	MultipleToken bool

@@ -6,42 +6,40 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Info is a row in its place in a Table.
+// Info is a Spec together with the data that a Table derives from it.
 type Info struct {
 	*Spec
-	ID       int    // its place in the Table, of this process alone
-	Number   uint16 // the row's
+	ID       int    // index in the Table; meaningful only within this process
+	Number   uint16 // see Spec.Number
 	Parent   *Info  // the container, for a subcommand
 	FullName string // "get", "config|get"
-	// KeyPos is where the command's only key stands, always; 0 where that
-	// cannot be said without Keys.
+	// KeyPos is the fixed position of the command's only key. If it is 0, call Keys to find the keys.
 	KeyPos int
 
 	cats     Category
 	legacy   legacyKeys
-	find     keyFinder // what specs cannot say; nil: they suffice
+	find     keyFinder // nil if the key specs are sufficient
 	children []*Info   // in the order of Subs
 	subs     nameIndex
 }
 
-// Subs are the subcommands of a container in the order of its row.
+// Subs returns the subcommands of a container, in declaration order.
 func (i *Info) Subs() []*Info { return i.children }
 
-// Categories are the row's, computed once.
+// Categories returns the cached result of Spec.Categories.
 func (i *Info) Categories() Category { return i.cats }
 
-// Table is the commands that a node knows.
+// Table holds the commands that a node supports. It is immutable.
 type Table struct {
-	all      []*Info // by ID
-	byNumber []*Info // by Number, nil: no such command
-	top      []*Info // commands that clients can name, without subcommands
+	all      []*Info // indexed by ID
+	byNumber []*Info // indexed by Number; nil for unused numbers
+	top      []*Info // commands that clients can call, excluding subcommands
 	names    nameIndex
 	internal map[string]*Info
 }
 
-// NewTable joins lists of rows. IDs are given in the order of the lists, a
-// subcommand's after its container's. It fails on two rows of one name and on a
-// row that contradicts itself, and says which.
+// NewTable builds a table from lists of specs. IDs are assigned in list order, with subcommands following their
+// container. If a name is declared twice or a spec is inconsistent, the error names the command.
 func NewTable(lists ...[]*Spec) (*Table, error) {
 	count := 0
 	for _, list := range lists {
@@ -58,10 +56,10 @@ func NewTable(lists ...[]*Spec) (*Table, error) {
 	return t, t.indexByNumber()
 }
 
-// MaxNumber bounds the numbers of commands.
+// MaxNumber is the highest valid command number.
 const MaxNumber = 1<<11 - 1
 
-// number finds out which command has which number.
+// indexByNumber builds t.byNumber and assigns numbers to the commands that have none.
 func (t *Table) indexByNumber() error {
 	t.byNumber = make([]*Info, 1)
 	for _, info := range t.all {
@@ -69,7 +67,7 @@ func (t *Table) indexByNumber() error {
 			t.byNumber = append(t.byNumber, nil)
 		}
 		if other := t.byNumber[info.Number]; other != nil {
-			return fmt.Errorf("command %q: has the number of %q", info.FullName, other.FullName)
+			return fmt.Errorf("command %q: has the same number as %q", info.FullName, other.FullName)
 		}
 		if info.Number != 0 {
 			t.byNumber[info.Number] = info
@@ -82,12 +80,12 @@ func (t *Table) indexByNumber() error {
 		}
 	}
 	if len(t.byNumber) > MaxNumber+1 {
-		return fmt.Errorf("a command has the number %d, and %d is the last one", len(t.byNumber)-1, MaxNumber)
+		return fmt.Errorf("command number %d exceeds the maximum of %d", len(t.byNumber)-1, MaxNumber)
 	}
 	return nil
 }
 
-// Numbered is the command with this number, nil if the table has none.
+// ByNumber returns the command with the given number, or nil.
 func (t *Table) ByNumber(n uint64) *Info {
 	if n >= uint64(len(t.byNumber)) {
 		return nil
@@ -95,7 +93,7 @@ func (t *Table) ByNumber(n uint64) *Info {
 	return t.byNumber[n]
 }
 
-// Numbers returns the numbers of all commands as a set for directory.Member.
+// NumberSet returns the numbers of all commands as a bit set, for topology.Member.
 func (t *Table) NumberSet() string {
 	set := make([]byte, (len(t.byNumber)+7)/8)
 	for n, info := range t.byNumber {
@@ -134,7 +132,7 @@ func (t *Table) add(spec *Spec) error {
 
 func (t *Table) addInternal(info *Info) error {
 	if len(info.Spec.Subs) > 0 {
-		return fmt.Errorf("command %q: an internal command has no subcommands", info.Name)
+		return fmt.Errorf("command %q: an internal command cannot have subcommands", info.Name)
 	}
 	if t.internal[info.Name] != nil {
 		return fmt.Errorf("command %q: declared twice", info.Name)
@@ -143,7 +141,7 @@ func (t *Table) addInternal(info *Info) error {
 	return nil
 }
 
-// enter checks row and gives it the next ID.
+// register validates spec and assigns it the next ID.
 func (t *Table) register(spec *Spec, parent *Info) (*Info, error) {
 	info := &Info{Spec: spec, ID: len(t.all), Number: spec.Number, Parent: parent}
 	var container *Spec
@@ -159,37 +157,37 @@ func (t *Table) register(spec *Spec, parent *Info) (*Info, error) {
 	info.KeyPos = spec.fixedKey()
 	info.find = keyFinders[info.FullName]
 	if info.find == nil && spec.needsFinder() {
-		return nil, fmt.Errorf("command %q: has key specs that do not suffice, and no key finder", info.FullName)
+		return nil, fmt.Errorf("command %q: key specs are insufficient and there is no key finder", info.FullName)
 	}
 	t.all = append(t.all, info)
 	return info, nil
 }
 
-// Lookup finds a command by its name in any case, or answers nil. It finds
-// containers, but neither subcommands nor internal commands.
+// Lookup returns the command with the given case-insensitive name, or nil. It finds containers, but not subcommands or
+// internal commands.
 func (t *Table) Lookup(name []byte) *Info { return t.names.find(name) }
 
-// Sub finds a subcommand of i by its word in any case, or answers nil.
+// Sub returns the subcommand of i with the given case-insensitive name, or nil.
 func (i *Info) Sub(name []byte) *Info { return i.subs.find(name) }
 
-// Internal finds an internal command, or answers nil.
+// Internal returns the internal command with the given name, or nil.
 func (t *Table) Internal(name string) *Info { return t.internal[name] }
 
-// ByID is the command with this ID, 0 <= id < Len().
+// ByID returns the command with the given ID, where 0 <= id < Len().
 func (t *Table) ByID(id int) *Info { return t.all[id] }
 
-// Len is how many commands there are, subcommands and internal ones included.
+// Len returns the number of commands, including subcommands and internal commands.
 func (t *Table) Len() int { return len(t.all) }
 
-// All are all commands in the order of their IDs. The caller must not change it.
+// All returns all commands, ordered by ID. The caller must not modify the slice.
 func (t *Table) All() []*Info { return t.all }
 
-// Top are the commands that clients can name, without subcommands, in the order
-// of their IDs. The caller must not change it.
+// Top returns the commands that clients can call, excluding subcommands, ordered by ID. The caller must not modify the
+// slice.
 func (t *Table) Top() []*Info { return t.top }
 
-// Resolve finds what args, at least one word, ask for, and checks their number.
-// The error is the answer for the client. Info is nil if there is no such command.
+// Resolve looks up the command or subcommand that args invokes and checks its arity. args must not be empty. The error,
+// if any, is the reply for the client. The Info is nil if the command is unknown.
 func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 	info := t.Lookup(args[0])
 	if info == nil {
@@ -208,8 +206,8 @@ func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 	return info, ""
 }
 
-// Named finds a command by its full name ("get", "config|get") in any case, as
-// COMMAND INFO does, or answers nil.
+// ByFullName returns the command with the given case-insensitive full name, such as "get" or "config|get", or nil. It
+// accepts the same names as COMMAND INFO.
 func (t *Table) ByFullName(full []byte) *Info {
 	for i, c := range full {
 		if c != '|' {

@@ -43,17 +43,16 @@ func TestLookupFindsEveryNameInAnyCase(t *testing.T) {
 		mixed := strings.ToUpper(info.Name[:1]) + info.Name[1:]
 		for _, name := range []string{info.Name, strings.ToUpper(info.Name), mixed} {
 			if got := find([]byte(name)); got != info {
-				t.Errorf("%q finds %v, not %s", name, got, info.FullName)
+				t.Errorf("lookup of %q = %v, want %s", name, got, info.FullName)
 			}
 		}
 		if got := table.ByFullName([]byte(strings.ToUpper(info.FullName))); got != info {
-			t.Errorf("full name %q finds %v", info.FullName, got)
+			t.Errorf("ByFullName(%q) = %v", info.FullName, got)
 		}
 	}
 }
 
-// TestLookupEqualsMap holds the index against a map, with words that are names
-// but for a byte, a case, a zero byte or a cut.
+// TestLookupEqualsMap compares the index with a map, using names that are mutated, extended or truncated.
 func TestLookupEqualsMap(t *testing.T) {
 	table := recordedTable(t)
 	byName := map[string]*command.Info{}
@@ -99,13 +98,13 @@ func TestInternalCommandsAreHidden(t *testing.T) {
 		t.Fatalf("Internal(%q) = %v", name, info)
 	}
 	if table.Lookup([]byte(name)) != nil || table.ByFullName([]byte(name)) != nil {
-		t.Error("a client can name an internal command")
+		t.Error("a client can call an internal command")
 	}
 	if _, refusal := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(refusal), "ERR unknown command") {
-		t.Errorf("Resolve answers %q", refusal)
+		t.Errorf("Resolve returned %q", refusal)
 	}
 	if table.Internal("get") != nil {
-		t.Error("Internal finds a client's command")
+		t.Error("Internal found a public command")
 	}
 	for _, top := range table.Top() {
 		if top == info {
@@ -118,7 +117,7 @@ func TestIDsAreDenseAndInOrder(t *testing.T) {
 	first, second := recordedTable(t), recordedTable(t)
 	for id, info := range first.All() {
 		if info.ID != id || first.ByID(id) != info || second.ByID(id).FullName != info.FullName {
-			t.Fatalf("ID %d is %s with ID %d, elsewhere %s", id, info.FullName, info.ID, second.ByID(id).FullName)
+			t.Fatalf("index %d holds %s with ID %d; a second table has %s", id, info.FullName, info.ID, second.ByID(id).FullName)
 		}
 	}
 	if first.Len() != 367 {
@@ -164,41 +163,41 @@ func TestKeyPos(t *testing.T) {
 func TestInconsistentSpecsAreRejected(t *testing.T) {
 	key := command.Key1(command.RO)
 	for want, specs := range map[string][]*command.Spec{
-		`command "get": declared twice`:          {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
-		`command "a|b": declared twice`:          {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
-		`command "i": declared twice`:            {{Name: "i", Arity: 1, Flags: command.Internal}, {Name: "i", Arity: 1, Flags: command.Internal}},
-		`an internal command has no subcommands`: {{Name: "i", Arity: -2, Flags: command.Internal, Subs: []*command.Spec{{Name: "b", Arity: 2}}}},
-		`a subcommand has subcommands`:           {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2, Subs: []*command.Spec{{Name: "c", Arity: 2}}}}}},
-		`has no name`:                            {{Arity: 1}},
-		`name has 'G'`:                           {{Name: "Get", Arity: 1}},
-		`name has '|'`:                           {{Name: "a|b", Arity: 1}},
-		`name is longer than 24 bytes`:           {{Name: strings.Repeat("x", 25), Arity: 1}},
-		`arity is 0`:                             {{Name: "get"}},
-		`is both write and readonly`:             {{Name: "get", Arity: 2, Flags: command.Write | command.ReadOnly}},
-		`not exactly one key at a fixed place`:   {{Name: "get", Arity: 2, Route: command.RouteSingle}},
-		`its route merges nothing`:               {{Name: "get", Arity: 2, Keys: key, Route: command.RouteSingle, Merge: command.MergeSum}},
-		`which arity -1 does not ensure`:         {{Name: "get", Arity: -1, Keys: key}},
-		`flag movablekeys is true`:               {{Name: "get", Arity: 2, Keys: key, Flags: command.MovableKeys}},
+		`command "get": declared twice`:                {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
+		`command "a|b": declared twice`:                {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
+		`command "i": declared twice`:                  {{Name: "i", Arity: 1, Flags: command.Internal}, {Name: "i", Arity: 1, Flags: command.Internal}},
+		"an internal command cannot have subcommands":  {{Name: "i", Arity: -2, Flags: command.Internal, Subs: []*command.Spec{{Name: "b", Arity: 2}}}},
+		`a subcommand has subcommands`:                 {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2, Subs: []*command.Spec{{Name: "c", Arity: 2}}}}}},
+		`has no name`:                                  {{Arity: 1}},
+		"invalid character 'G'":                        {{Name: "Get", Arity: 1}},
+		"invalid character '|'":                        {{Name: "a|b", Arity: 1}},
+		`name is longer than 24 bytes`:                 {{Name: strings.Repeat("x", 25), Arity: 1}},
+		`arity is 0`:                                   {{Name: "get"}},
+		`is both write and readonly`:                   {{Name: "get", Arity: 2, Flags: command.Write | command.ReadOnly}},
+		"requires exactly one key at a fixed position": {{Name: "get", Arity: 2, Route: command.RouteSingle}},
+		"a merge policy requires":                      {{Name: "get", Arity: 2, Keys: key, Route: command.RouteSingle, Merge: command.MergeSum}},
+		"which arity -1 does not guarantee":            {{Name: "get", Arity: -1, Keys: key}},
+		`flag movablekeys is true`:                     {{Name: "get", Arity: 2, Keys: key, Flags: command.MovableKeys}},
 		`flag movablekeys is false`: {{Name: "eval", Arity: -3, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, First: 1, Step: 1}}}}},
 		`has no step`: {{Name: "get", Arity: 2, Keys: []command.KeySpec{{Begin: command.Begin{Index: 1}}}}},
-		`first key before the count`: {{Name: "eval", Arity: -3, Keys: []command.KeySpec{
+		"first key precedes the key count": {{Name: "eval", Arity: -3, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1}}}}},
-		`neither at an index nor after a keyword`: {{Name: "x", Arity: 2, Keys: []command.KeySpec{{Find: command.Find{Step: 1}}}}},
-		`looks for its keyword from word 0`: {{Name: "x", Arity: 2, Keys: []command.KeySpec{
+		"either at an index or after a keyword": {{Name: "x", Arity: 2, Keys: []command.KeySpec{{Find: command.Find{Step: 1}}}}},
+		"keyword search starts at argument 0": {{Name: "x", Arity: 2, Keys: []command.KeySpec{
 			{Begin: command.Begin{Keyword: "KEYS"}, Find: command.Find{Step: 1}}}}},
-		`has a limit`: {{Name: "x", Arity: 2, Keys: []command.KeySpec{
+		"a limit requires": {{Name: "x", Arity: 2, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1, Limit: 2}}}}},
-		`and no key finder`:    {{Name: "x", Arity: 2, Flags: command.MovableKeys, Keys: []command.KeySpec{{Access: command.RO}}}},
-		`no name or no type`:   {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a"}}}},
-		`no key spec 1`:        {{Name: "x", Arity: 2, Keys: key, Args: []command.Arg{{Name: "a", Type: command.ArgKey, KeySpec: 1}}}},
-		`arguments do not fit`: {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a", Type: command.ArgBlock}}}},
+		"there is no key finder":        {{Name: "x", Arity: 2, Flags: command.MovableKeys, Keys: []command.KeySpec{{Access: command.RO}}}},
+		`no name or no type`:            {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a"}}}},
+		`no key spec 1`:                 {{Name: "x", Arity: 2, Keys: key, Args: []command.Arg{{Name: "a", Type: command.ArgKey, KeySpec: 1}}}},
+		"nested arguments do not match": {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a", Type: command.ArgBlock}}}},
 		`argument "b": no key spec`: {{Name: "x", Arity: 2, Args: []command.Arg{
 			{Name: "a", Type: command.ArgBlock, Args: []command.Arg{{Name: "b", Type: command.ArgKey}}}}}},
 	} {
 		_, err := command.NewTable(specs)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("error %v, want one that says %s", err, want)
+			t.Errorf("got error %v, want one containing %s", err, want)
 		}
 	}
 }
@@ -231,7 +230,7 @@ func BenchmarkLookup(b *testing.B) {
 			}
 		})
 	}
-	// The peer: Go's map, which would need the name in lower case first.
+	// The baseline is a Go map, which would also need the name to be lower-cased first.
 	byName := map[string]*command.Info{}
 	for _, info := range table.Top() {
 		byName[info.Name] = info
@@ -258,7 +257,8 @@ func BenchmarkResolveAndKeys(b *testing.B) {
 	}
 }
 
-// Commands are found by the numbers of their rows. Those without get numbers above all others.
+// TestCommandNumbers verifies that commands are found by number, and that those without one get numbers above all
+// others.
 func TestCommandNumbers(t *testing.T) {
 	spec := func(name string, number uint16) *command.Spec {
 		return &command.Spec{Name: name, Number: number, Arity: 1, Route: command.RouteLocal}
@@ -269,21 +269,21 @@ func TestCommandNumbers(t *testing.T) {
 	}
 	for n, want := range map[uint64]string{2: "a", 9: "b", 10: "test"} {
 		if info := table.ByNumber(n); info == nil || info.Name != want || uint64(info.Number) != n {
-			t.Errorf("number %d is %v, want %s", n, info, want)
+			t.Errorf("ByNumber(%d) = %v, want %s", n, info, want)
 		}
 	}
 	for _, n := range []uint64{0, 1, 3, 11, 1 << 40} {
 		if info := table.ByNumber(n); info != nil {
-			t.Errorf("number %d is %s", n, info.Name)
+			t.Errorf("ByNumber(%d) = %s, want nil", n, info.Name)
 		}
 	}
 	if got := table.NumberSet(); got != "\x04\x06" {
-		t.Errorf("numbers %q", got)
+		t.Errorf("NumberSet() = %q", got)
 	}
 	if _, err := command.NewTable([]*command.Spec{spec("a", 2), spec("b", 2)}); err == nil {
-		t.Error("two commands have one number")
+		t.Error("a duplicate number was accepted")
 	}
 	if _, err := command.NewTable([]*command.Spec{spec("a", command.MaxNumber+1)}); err == nil {
-		t.Error("a number has no limit")
+		t.Error("a number above MaxNumber was accepted")
 	}
 }

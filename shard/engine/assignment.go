@@ -2,39 +2,39 @@ package engine
 
 import "github.com/troupedb/troupe/shard/locks"
 
-// assignment tells whether the shard is on this node, and under which epoch. A new engine
-// is open, under the epoch 1. While its data moves to another node the shard serves. At
-// the end it is sealed: a lock on all keys, older than every saga, holds back all
-// commands. If the move is committed the shard is closed and refuses those commands, so
-// that their senders look for the shard elsewhere.
+// assignment records whether this node is the shard's primary, and under which epoch. A new engine is open under epoch
+// 1.
+//
+// A shard keeps serving while its data moves to another node. At the end of the move it is sealed: a lock on all keys,
+// older than every saga, holds back all commands. If the move commits, the shard is closed and rejects those commands,
+// so that their senders retry at the new primary.
 type assignment struct {
 	closed  bool
 	epoch   uint64
-	sealing bool   // the lock on all keys is held or waited for
-	sealers Sealer // who wants it so
-	// expelling: the engine is refusing the commands that wait.
+	sealing bool   // the seal holds or is waiting for the lock on all keys
+	sealers Sealer // the parties that have requested the seal
+	// rejectingWaiters is true during RejectWaiters.
 	rejectingWaiters bool
 }
 
-// sealOwner is the owner of a seal's lock, with an age before that of any saga.
+// sealOwner is the lock owner ID of a seal. It is older than any saga.
 const sealOwner = 1
 
-// serves tells whether the shard is here under this epoch; 0 is any.
+// serves reports whether the shard is open under the given epoch. Epoch 0 matches any epoch.
 func (t *assignment) serves(epoch uint64) bool {
 	return !t.closed && (epoch == 0 || epoch == t.epoch)
 }
 
-// Closed tells whether the shard is elsewhere.
+// Closed reports whether the shard is closed, which means that this node does not serve it.
 func (e *Engine) Closed() bool { return e.closed }
 
-// Epoch returns the epoch under which the shard serves, or has last served.
+// Epoch returns the epoch under which the shard serves or last served.
 func (e *Engine) Epoch() uint64 { return e.epoch }
 
-// Open makes the shard serve under an epoch. Versions of watched keys begin above all
-// versions of older epochs, also those of a process that has ended. So no WATCH of an
-// older epoch passes now.
+// Open makes the shard serve under the given epoch. WATCH versions restart above all versions of earlier epochs,
+// including those issued by a previous incarnation, so no WATCH from an earlier epoch can succeed.
 func (e *Engine) Open(epoch uint64) {
-	const epochShift, maxEpoch = 40, 1 << 22 // versions are positive integers for clients' sake
+	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
 	e.closed, e.epoch = false, epoch
 	if e.changes != nil {
 		e.changes.Open(epoch, e.origin.from, e.origin.move)
@@ -42,21 +42,21 @@ func (e *Engine) Open(epoch uint64) {
 	e.versions = max(e.versions, min(epoch, maxEpoch)<<epochShift)
 }
 
-// Seal begins to hold back commands and sagas, and wounds the sagas under way, so that
-// they undo themselves. See Sealed.
+// Seal starts holding back commands and sagas on behalf of a move, and wounds the running sagas so that they roll back.
+// Sealed reports when the seal is complete.
 func (e *Engine) Seal() { SealForMove.Seal(e) }
 
-// Sealer is who seals a shard. A move and an exchange of roles may meet, and neither knows of the other. So the shard stays sealed until
-// both have let go of it.
+// Sealer identifies a reason for sealing a shard. A move and a switchover can overlap without knowing about each other,
+// so the shard stays sealed until both have unsealed it.
 type Sealer uint8
 
 // The sealers.
 const (
-	SealForMove    Sealer = 1 << iota // as Engine.Seal
-	SealForHandoff                    // its node hands it over, or ends
+	SealForMove    Sealer = 1 << iota // the shard is moving; used by Engine.Seal
+	SealForHandoff                    // the node is handing off its shards or shutting down
 )
 
-// Seal is Engine.Seal for this sealer.
+// Seal is like Engine.Seal, on behalf of s.
 func (s Sealer) Seal(e *Engine) {
 	if e.sealers |= s; e.sealing {
 		return
@@ -66,14 +66,14 @@ func (s Sealer) Seal(e *Engine) {
 	e.woundForSeal()
 }
 
-// Sealed tells whether the shard's data cannot change any more: each saga that has done
-// something here has ended. Others may wait for their first lock.
+// Sealed reports whether the shard's data can no longer change, because every saga that did work here has ended. Other
+// sagas may still be waiting for their first lock.
 func (e *Engine) Sealed() bool { return e.sealHeld() }
 
-// Unseal lets the commands and sagas go on that a seal has held back.
+// Unseal undoes Seal. Once no Sealer remains, the commands and sagas that were held back resume.
 func (e *Engine) Unseal() { SealForMove.Unseal(e) }
 
-// Unseal is Engine.Unseal for this sealer.
+// Unseal is like Engine.Unseal, on behalf of s.
 func (s Sealer) Unseal(e *Engine) {
 	if e.sealers &^= s; e.sealing && e.sealers == 0 {
 		e.sealing = false
@@ -82,9 +82,9 @@ func (s Sealer) Unseal(e *Engine) {
 	}
 }
 
-// Close makes the shard refuse all commands, also those that a seal has held back. It
-// forgets blocked clients and watches: gateways see in the directory that they have to
-// ask anew. It forgets sagas too, whose changes are lost with the data.
+// Close makes the shard reject all commands, including those that a seal has held back. It drops blocked clients and
+// watches, because gateways learn from the topology that they must register them again. It also drops all sagas, whose
+// changes are discarded along with the data.
 func (e *Engine) Close() {
 	if e.changes != nil && !e.closed {
 		e.changes.Close()
@@ -94,13 +94,13 @@ func (e *Engine) Close() {
 	e.breakFeed()
 	e.dropBranches()
 	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
-	e.tracking.invalidateAll() // another node has the shard, and does not know who has read its keys
+	e.tracking.invalidateAll() // the new primary does not know which clients have cached the keys
 	e.sealers.Unseal(e)
 	e.runUnblocked()
 }
 
-// Expel refuses the commands that wait at locks. It is called when the node may not serve
-// any more, as the holders of the locks may never be heard of again.
+// RejectWaiters rejects the commands that are waiting for locks. It is called when the node may no longer serve,
+// because the lock holders might never finish.
 func (e *Engine) RejectWaiters() {
 	e.rejectingWaiters = true
 	for _, refuse := range e.locks.RemoveCommands() {
@@ -116,7 +116,7 @@ func (e *Engine) woundForSeal() {
 	}
 }
 
-// Importing tells whether the shard is importing the data of this move; 0: of any.
+// Importing reports whether the shard is importing the data of the given move, or of any move if move is 0.
 func (e *Engine) Importing(move uint64) bool {
 	return e.imports != nil && (move == 0 || e.imports.move == move)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// ask posts a command under an epoch and returns where its answer will be:
-// "refused" where the shard is not here.
+// send submits a command under the given epoch. It returns a pointer to the eventual reply, which is "refused" if the
+// shard rejects the command.
 func (p *testShard) send(epoch uint64, line string) *string {
 	args, out, text := splitArgs(line), &reply.Writer{}, new(string)
 	info, _ := p.Table.Resolve(args)
@@ -31,7 +31,7 @@ func (p *testShard) send(epoch uint64, line string) *string {
 func (p *testShard) expectReply(epoch uint64, line, want string) {
 	p.t.Helper()
 	if got := *p.send(epoch, line); got != want {
-		p.t.Errorf("%s under %d: %q, want %q", line, epoch, got, want)
+		p.t.Errorf("%s under epoch %d: got %q, want %q", line, epoch, got, want)
 	}
 }
 
@@ -56,48 +56,48 @@ func TestEpochs(t *testing.T) {
 	p.expectIdle()
 }
 
-// A seal waits for sagas, makes them give way, holds everything back, and is over
-// without a trace, or with refusals.
+// TestSeal verifies that a seal wounds the running sagas, waits for them and holds back everything else. Unseal resumes
+// what was held back, and Close rejects it.
 func TestSeal(t *testing.T) {
 	p := newTestShard(t)
 	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
 	p.Engine.Seal()
 	p.expect("7 wound")
 	if p.Engine.Sealed() {
-		t.Error("sealed while a saga has a part")
+		t.Error("sealed while a saga is active")
 	}
 	waits := p.send(1, "GET b")
 	p.abort(7)
 	p.do(p.run(7, 2, "SET a 2"), "7 waits")
 	if !p.Engine.Sealed() || p.Engine.SagaCount() != 1 || *waits != "" {
-		t.Errorf("sealed %v with %d sagas; GET answered %q", p.Engine.Sealed(), p.Engine.SagaCount(), *waits)
+		t.Errorf("sealed = %v with %d sagas; GET returned %q", p.Engine.Sealed(), p.Engine.SagaCount(), *waits)
 	}
 	p.Engine.Unseal()
 	p.expect("7 ran +OK")
 	if *waits != "$-1" {
-		t.Errorf("after the seal GET answered %q", *waits)
+		t.Errorf("GET returned %q after Unseal", *waits)
 	}
 	p.commit(7)
 	p.expectIdle()
 
 	p.Engine.Seal()
 	if !p.Engine.Sealed() {
-		t.Error("an idle shard is not sealed at once")
+		t.Error("an idle shard was not sealed immediately")
 	}
 	waits = p.send(1, "SET a 3")
 	p.do(p.run(8, 1, "SET a 4"), "8 waits")
 	p.Engine.Close()
 	p.expect("8 elsewhere")
 	if *waits != "refused" {
-		t.Errorf("a command that was held back answered %q", *waits)
+		t.Errorf("a command that was held back returned %q", *waits)
 	}
 	p.Engine.Open(2)
 	p.expectReply(2, "GET a", "$1 2")
 	p.expectIdle()
 }
 
-// A waiter of another node is offered the key again and again until its
-// coordinator reacts, and is passed over if it does not want it any more.
+// TestRemoteWaiters verifies that a waiter on another node is offered the key repeatedly until its coordinator reacts,
+// and is skipped if it declines.
 func TestRemoteWaiters(t *testing.T) {
 	p := newTestShard(t)
 	var k keyspace.Key
@@ -115,36 +115,36 @@ func TestRemoteWaiters(t *testing.T) {
 	p.do(p.run(22, 1, "LPOP l"), "22 ran $1 x")
 	p.commit(22)
 	if *popped != "$-1" || p.Engine.Waiting() != 0 {
-		t.Errorf("popped %q, %d keys are waited for", *popped, p.Engine.Waiting())
+		t.Errorf("popped %q, and %d keys have waiters", *popped, p.Engine.Waiting())
 	}
 	p.expectIdle()
 }
 
-// Commands that wait at a lock are refused when the node may not serve any more.
+// TestRejectWaiters verifies that commands waiting for a lock are rejected when the node may no longer serve.
 func TestRejectWaiters(t *testing.T) {
 	p := newTestShard(t)
 	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
 	waits := p.send(1, "GET a")
 	p.Engine.RejectWaiters()
 	if *waits != "refused" {
-		t.Errorf("it answered %q", *waits)
+		t.Errorf("the waiting command returned %q", *waits)
 	}
 	p.commit(7)
 	p.expectReply(1, "GET a", "$1 1")
 	p.expectIdle()
 }
 
-// A move that is given up does not unseal a shard that is being handed over, nor the other way round.
+// TestTwoSealers verifies that an aborted move does not unseal a shard that is being handed off, and vice versa.
 func TestTwoSealers(t *testing.T) {
 	for _, order := range [][2]engine.Sealer{{engine.SealForMove, engine.SealForHandoff}, {engine.SealForHandoff, engine.SealForMove}} {
 		e := newTestShard(t).Engine
 		order[0].Seal(e)
 		order[1].Seal(e)
 		if order[0].Unseal(e); !e.Sealed() {
-			t.Errorf("%v: the first has ended the seal of the second", order)
+			t.Errorf("%v: the first sealer removed the seal of the second", order)
 		}
 		if order[1].Unseal(e); e.Sealed() {
-			t.Errorf("%v: sealed after both have let go", order)
+			t.Errorf("%v: still sealed after both unsealed", order)
 		}
 	}
 }

@@ -11,56 +11,56 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// branches are the sagas that have a part on this shard.
+// branches tracks the sagas that are active on this shard.
 type branches struct {
 	coordinators Coordinators
 	shard        int
 	live         locks.SagaMap[SagaID, branch]
-	writers      int          // of them, those that do not only read
-	running      *branch      // whose steps run just now
-	request      Request      // scratch, as is
-	writer       reply.Writer // this
-	discarded    []byte       // replies that nobody wants
-	spare        *branch      // a chain
+	writers      int          // number of live branches that are not read-only
+	running      *branch      // the branch whose steps are running now
+	request      Request      // scratch
+	writer       reply.Writer // scratch
+	discarded    []byte       // buffer for replies that are discarded
+	spare        *branch      // free list
 	spares       int
-	inDoubt      int   // branches in doubt
-	lastTick     int64 // when Tick was called last, by this node's clock
+	inDoubt      int   // number of branches in doubt
+	lastTick     int64 // time of the last Tick, by this node's clock
 	*scratch
 }
 
-// scratch is memory that few tasks need.
+// scratch holds buffers that only a few tasks need.
 type scratch struct {
 	each       [][]byte                     // for StepEach
-	slots      [keyspace.MaxPrefetch]uint16 // of the names of a StepEach that come next
+	slots      [keyspace.MaxPrefetch]uint16 // slots of the next keys of a StepEach
 	holders    []uint64
 	prefetcher keyspace.Prefetcher
 }
 
-// branch is what a saga has on this shard: the keys that it has locked here and what it has
-// changed, until it commits or aborts.
+// branch is the state of one saga on this shard: the keys that it has locked and the changes that it has made. It
+// exists until the saga commits or aborts.
 type branch struct {
 	saga          SagaID
-	attempt       uint64                 // 0: it was made by a lock handed over, and has no task yet
+	attempt       uint64                 // 0 if the branch was created by a lock handoff and has had no task yet
 	inheritedFrom topology.IncarnationID // see changelog.Saga
-	waitingTask   *Task                  // that waits for locks, nil: none does
-	startTime     int64                  // when its first task ran: no key ends for it later
-	offer         *SagaResponse          // of a lock handed to a waiter of another node, until it has a task
-	inDoubt       bool                   // see beginDoubt
-	readOnly      bool                   // all of its tasks only read
-	lastNotified  int64                  // when the coordinator was last told that it waits, or of the offer
-	next          *branch                // among the spare ones
+	waitingTask   *Task                  // the task that is waiting for locks, or nil
+	startTime     int64                  // time of the first task; keys do not expire for the saga after that
+	offer         *SagaResponse          // the offer of a lock to a remote waiter, repeated until a task arrives
+	inDoubt       bool                   // see markInDoubt
+	readOnly      bool                   // all tasks so far were read-only
+	lastNotified  int64                  // when the coordinator was last notified of the wait or the offer
+	next          *branch                // link in the free list
 	logged        changelog.Branch
 	journal       keyspace.Journal
 
-	ready         []keyspace.Key // keys its steps made ready
-	recheck       []keyspace.Key // keys that are to be looked at however it ends
-	deferredReady []keyspace.Key // ready keys whose waiters wait until it ends, see ahead
+	ready         []keyspace.Key // keys that the saga's steps made ready
+	recheck       []keyspace.Key // keys whose waiters must be checked whatever the outcome
+	deferredReady []keyspace.Key // ready keys whose waiters must wait for this saga; see precedingSaga
 	events        []pendingEvent
-	expired       []keyspace.Key // keys whose time had come
+	expired       []keyspace.Key // keys that expired during the saga
 
 }
 
-// note is a keyspace event that is held back until the saga commits.
+// pendingEvent is a keyspace event that is held back until its command or saga commits.
 type pendingEvent struct {
 	db    int
 	class Class
@@ -68,20 +68,20 @@ type pendingEvent struct {
 	key   []byte
 }
 
-// Join gives the shard its number and the way to coordinators, once, before
-// sagas come.
+// SetCoordinators sets the shard's number and the receiver of its saga responses. It must be called once, before the
+// first task.
 func (e *Engine) SetCoordinators(shard int, c Coordinators) {
 	e.branches.shard, e.branches.coordinators = shard, c
 }
 
-// Sagas returns how many sagas have a part here.
+// SagaCount returns the number of sagas that are active on the shard.
 func (e *Engine) SagaCount() int { return e.branches.live.Len() }
 
-// Do carries out a task of a saga.
+// HandleTask executes a saga task.
 func (e *Engine) HandleTask(t *Task) {
 	b := e.branches.live.Get(t.Saga)
 	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
-		e.markCountsDirty() // before anybody hears of it
+		e.markCountsDirty() // before any effect of the task becomes visible
 	}
 	e.advance(t.Now)
 	switch {
@@ -98,7 +98,7 @@ func (e *Engine) HandleTask(t *Task) {
 	e.runUnblocked()
 }
 
-// begin begins a task that runs steps. An attempt that is over gives way to the next.
+// startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
 	case !e.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
@@ -124,7 +124,7 @@ func (e *Engine) startTask(b *branch, t *Task) {
 	e.lockAndRun(b, t)
 }
 
-// enter makes a branch.
+// newBranch creates and registers a branch.
 func (e *Engine) newBranch(saga SagaID, attempt uint64, readOnly bool) *branch {
 	b := e.branches.spare
 	if b != nil {
@@ -141,7 +141,7 @@ func (e *Engine) newBranch(saga SagaID, attempt uint64, readOnly bool) *branch {
 	return b
 }
 
-// leave removes a branch that ends.
+// remove unregisters a branch that is ending.
 func (s *branches) remove(b *branch) {
 	s.live.Delete(b.saga)
 	if !b.readOnly {
@@ -152,11 +152,11 @@ func (s *branches) remove(b *branch) {
 	}
 }
 
-// maxSpare bounds how many branches are kept to be used again.
+// maxSpare limits the number of branches kept for reuse.
 const maxSpare = 256
 
-// lock asks for the locks of a task and runs it once they are there. A lock
-// on all keys contains every other.
+// lockAndRun requests a task's locks and runs the task once it holds them. A lock on all keys subsumes every other
+// lock.
 func (e *Engine) lockAndRun(b *branch, t *Task) {
 	owner, acquire := uint64(b.saga), e.locks.Acquire
 	if t.ReadOnly {
@@ -187,7 +187,7 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 	}
 }
 
-// hold keeps a task whose locks are not all there.
+// parkTask stores a task that is waiting for locks.
 func (e *Engine) parkTask(b *branch, t *Task) {
 	if !t.async {
 		t.Result = Waiting
@@ -197,9 +197,9 @@ func (e *Engine) parkTask(b *branch, t *Task) {
 	e.reportBlocked(b)
 }
 
-// expires tells whether b, which shares its keys, must have some of them alone, and
-// waits for that: a key whose time has come ends with the first who sees it, but others
-// have read it, and have not ended.
+// upgradeExpiredLocks upgrades b's shared locks on expired keys to exclusive ones, and reports whether b must wait for
+// them. The first access to an expired key removes it, which must not happen while other running sagas that have read
+// the key still share it.
 func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 	if !t.ReadOnly || !e.locks.HasSharedKeys() {
 		return false
@@ -217,15 +217,15 @@ func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 	return waits
 }
 
-// expireShared removes the expired keys of a task that only reads, before its steps and as a record of its own. As a change of the
-// saga it would be in the log only when that ends: others who share the key could say that it is gone, and a copy that takes
-// over have it still.
+// expireSharedKeys removes the expired keys of a read-only task before its steps run, and logs the removals as a
+// separate record. If they were changes of the saga, they would be logged only when it ends. Another saga that shares a
+// key could then report it as gone while a promoted replica still had it.
 func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
 	expire := func(db int, name []byte) {
 		var k keyspace.Key
 		if e.KS.Key(&k, db, name); e.KS.IsExpired(&k) {
-			e.KS.Peek(new(k)) // so that k itself is not on the heap
+			e.KS.Peek(new(k)) // pass a copy, so that k does not escape to the heap
 		}
 	}
 	for i := range t.Steps {
@@ -247,8 +247,8 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	}
 }
 
-// runTask runs the steps of a task whose locks are all there. If one panics the task
-// fails, and the panic goes on to the shard's supervisor. It also fails if a step does not meet its expectation.
+// runTask runs the steps of a task that holds all its locks. The task fails if a step does not meet its expectation or
+// panics. A panic propagates to the shard's supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
 	if b.startTime == 0 {
 		b.startTime = e.KS.Now()
@@ -272,7 +272,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		t.finish(result)
 	}()
 	e.beginSaga()
-	defer e.endSaga(b) // first, as the saga may be prepared with this task, and its changes be in the log then
+	defer e.endSaga(b) // runs before t.finish, which may prepare the saga and log its changes
 	if e.feed != nil {
 		e.feed.BeginSagaTask()
 		defer e.feed.EndSagaTask(b.feedID(), b.readOnly)
@@ -288,7 +288,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > SmallTaskSteps {
 			e.prefetch(t.Steps[i:])
 		}
-		if t.DiscardReplies { // nobody reads the replies, so they need not add up
+		if t.DiscardReplies { // discarded replies do not count toward a combined limit
 			w.Buf = w.Buf[:0]
 			w.Limit(e.cfg.ReplyLimit(t.Limits))
 		}
@@ -315,14 +315,14 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	w.Buf, t.Wrote, result = nil, !b.journal.Empty(), Ran
 }
 
-// FewSteps is up to how many steps a task does not prefetch for by itself: who hands out the tasks does that for
-// several shards together.
+// SmallTaskSteps is the number of steps up to which a task does not prefetch its own keys. The dispatcher of such tasks
+// prefetches for several shards at once instead.
 const SmallTaskSteps = 6
 
-// maxWaste bounds the memory that is kept for replies that nobody wants.
+// maxDiscardBuffer limits the size of the buffer that is kept for discarded replies.
 const maxDiscardBuffer = 16 << 10
 
-// prefetch prepares the lookups of the next steps.
+// prefetch prefetches the keys of the next steps.
 func (e *Engine) prefetch(steps []SagaStep) {
 	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
 		if s := &steps[i]; s.Key > 0 && s.Each == nil {
@@ -368,9 +368,9 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	e.KS.SetJournal(nil)
 }
 
-// end finishes a branch. Blocked clients are served before those who wait
-// for the locks, as they would be after a single command; not if the saga runs
-// again and may be in the way of the first of them.
+// endBranch commits or rolls back a branch and releases its locks. Blocked clients are served before lock waiters, just
+// as they would be after a single command. The exception is a saga that will retry, because it may stand in the way of
+// the first blocked client.
 func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	e.branches.remove(b)
 	if kind == TaskCommit {
@@ -379,7 +379,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		e.ready = append(e.ready, b.ready...)
 	} else {
 		e.rollbackBranch(e.KS, b)
-		for i := range b.expired { // others who share it may have seen that it had ended
+		for i := range b.expired { // other sagas that share the key may have seen it expire
 			e.KS.Peek(&b.expired[i])
 		}
 		e.notifyRecorders()
@@ -399,8 +399,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	}
 }
 
-// dropBranches ends all branches of a shard that is closed: what they have changed is
-// gone, or elsewhere.
+// dropBranches ends all branches of a closed shard. Their changes are either lost or on another node.
 func (e *Engine) dropBranches() {
 	for _, id := range e.sagaIDs() {
 		b := e.branches.live.Get(id)
@@ -413,7 +412,7 @@ func (e *Engine) dropBranches() {
 	}
 }
 
-// sagaIDs returns the sagas that have a part here, in order: that of a map must not be seen.
+// sagaIDs returns the IDs of the active sagas, sorted so that map iteration order has no effect.
 func (e *Engine) sagaIDs() (ids []SagaID) {
 	for id := range e.branches.live.All() {
 		ids = append(ids, id)

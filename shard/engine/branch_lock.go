@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// How sagas wait for each other's locks: the older wins (wound-wait), but a younger one
-// gives way only if it waits too.
+// Lock conflicts between sagas are resolved by wound-wait: the older saga wins. A younger saga aborts only if it is
+// itself waiting for a lock.
 
-// stuck tells younger sagas that they stand in the way of b, and b's that it waits: one
-// that is both may be part of a circle, and gives way.
+// reportBlocked wounds the younger sagas that block b, and notifies b's coordinator that b is waiting. A saga that is
+// both wounded and waiting may be part of a deadlock, and aborts.
 func (e *Engine) reportBlocked(b *branch) {
 	b.lastNotified = e.resendClock()
 	for _, key := range e.locks.WaitingFor(uint64(b.saga)) {
@@ -22,8 +22,7 @@ func (e *Engine) reportBlocked(b *branch) {
 	}
 }
 
-// woundHolders tells the sagas that hold a key and are younger than the one that waits for
-// it.
+// woundHolders wounds the sagas that hold key and are younger than waiter.
 func (e *Engine) woundHolders(key locks.Key, waiter uint64) {
 	e.branches.holders = e.locks.Holders(e.branches.holders[:0], key, waiter)
 	for _, holder := range e.branches.holders {
@@ -44,7 +43,7 @@ func (e *Engine) notifyCoordinator(a *SagaResponse) {
 	e.branches.coordinators.Respond(a)
 }
 
-// grant makes the waiter's saga the holder of a key that no saga holds.
+// grantKey locks k for a blocked client's saga, ahead of any lock waiters. No saga may hold the key.
 func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	key := *k
 	key.Name = slices.Clone(k.Name)
@@ -54,15 +53,15 @@ func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	return b
 }
 
-// yield wounds a saga that was given a key before an older one that waits.
+// woundIfOlderWaits wounds a saga that was granted key ahead of an older waiting saga.
 func (e *Engine) woundIfOlderWaits(saga SagaID, key locks.Key) {
 	if e.locks.HasOlderWaiter(key, uint64(saga)) {
 		e.wound(saga)
 	}
 }
 
-// pump lets go on whoever waited for locks that are free now. Nobody waits on because
-// a command before him has panicked.
+// runUnblocked resumes the commands and sagas whose locks have become available. If one of them panics, the rest are
+// still resumed.
 func (e *Engine) runUnblocked() {
 	if !e.locks.MayHaveRunnable() {
 		return
@@ -95,11 +94,11 @@ func (e *Engine) runUnblocked() {
 	}
 }
 
-// remindAfter is after how many milliseconds a coordinator is told once more that its saga
-// waits here, or is offered a key: the message before may have been lost.
+// resendAfter is the interval, in milliseconds, at which a coordinator is notified again that its saga is waiting or
+// has been offered a key. The previous notification may have been lost.
 const resendAfter = 1000
 
-// stamp is the time for reminders, by this node's clock.
+// resendClock returns the time used to schedule resends, by this node's clock.
 func (e *Engine) resendClock() int64 {
 	if e.branches.lastTick == 0 {
 		return e.KS.Now()
@@ -107,11 +106,10 @@ func (e *Engine) resendClock() int64 {
 	return e.branches.lastTick
 }
 
-// silent tells whether nothing was heard since at for too long, or the clock was set
-// back.
+// overdue reports whether timeout has passed since at, or the clock has been set back.
 func overdue(now, at, timeout int64) bool { return now-at >= timeout || at > now }
 
-// remind tells coordinators again what they have not reacted to for a while.
+// resendNotifications repeats the notifications to which coordinators have not reacted within resendAfter.
 func (e *Engine) resendNotifications(now int64) {
 	if e.sealing {
 		e.woundForSeal()
@@ -119,7 +117,7 @@ func (e *Engine) resendNotifications(now int64) {
 	if e.SagaCount() == 0 {
 		return
 	}
-	e.runUnblocked() // in case that a defect ended the last one early
+	e.runUnblocked() // in case a bug cut the previous call short
 	for _, id := range e.sagaIDs() {
 		switch b := e.branches.live.Get(id); {
 		case !overdue(now, b.lastNotified, resendAfter):

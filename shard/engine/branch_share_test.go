@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// read is a task that shares its keys.
+// read returns a read-only task, which takes shared locks.
 func (p *testShard) read(saga engine.SagaID, lines ...string) *engine.Task {
 	o := p.run(saga, 1, lines...)
 	o.ReadOnly = true
@@ -20,22 +20,22 @@ func TestReadersShareAKey(t *testing.T) {
 	p.do(p.read(6, "GET a", "GET b"), "6 ran $1 1 $-1")
 	write := p.post("SET a 2")
 	p.do(p.run(4, 1, "SET a 3"), "5 wound", "6 wound", "4 waits")
-	p.do(p.read(8, "GET a"), "8 waits") // an older writer is before it
+	p.do(p.read(8, "GET a"), "8 waits") // an older writer is ahead of it
 	if *write != "" {
-		t.Error("a command has written what others read")
+		t.Error("a command wrote a key that sagas were reading")
 	}
 	p.commit(5)
 	p.commit(6, "4 ran +OK")
 	p.commit(4, "8 ran $1 2")
 	if *write != "+OK" {
-		t.Errorf("the command has answered %q", *write)
+		t.Errorf("the command returned %q", *write)
 	}
 	p.commit(8)
 	p.expectIdle()
 }
 
-// A key does not end for one reader while another, who has read it, has not ended: it
-// may read elsewhere what has come after that end.
+// A key must not expire for one reader while another saga that has read it is still running, because that saga could go
+// on to read, on another shard, changes that were made after the expiry.
 func TestReadersShareAKeyThatExpires(t *testing.T) {
 	p := newTestShard(t)
 	p.Engine.KS.ActiveExpiryOff = true
@@ -45,7 +45,7 @@ func TestReadersShareAKeyThatExpires(t *testing.T) {
 	p.do(p.read(6, "GET b", "GET a"), "6 ran $1 2 $1 1")
 	p.Now += 100
 	if !p.Engine.HasSharedKeys() {
-		t.Error("two share the key")
+		t.Error("HasSharedKeys() = false with two readers")
 	}
 	p.do(p.read(7, "GET b", "GET a"), "7 waits")
 	p.do(p.read(8, "GET b"), "8 ran $1 2")
@@ -54,15 +54,15 @@ func TestReadersShareAKeyThatExpires(t *testing.T) {
 	p.commit(8)
 	p.commit(7)
 	if p.Engine.LockUpgradeWaits != 1 {
-		t.Errorf("%d sagas have waited for others, 1 has", p.Engine.LockUpgradeWaits)
+		t.Errorf("LockUpgradeWaits = %d, want 1", p.Engine.LockUpgradeWaits)
 	}
 	p.do(p.read(9, "GET a"), "9 ran $-1")
 	p.commit(9)
 	p.expectIdle()
 }
 
-// A key that has ended for a saga which shares it has ended for the others, and stays so
-// if the saga that has seen it first is aborted.
+// A key that has expired for one saga that shares it has expired for all of them, and stays expired if the saga that
+// noticed it first aborts.
 func TestExpiredSharedKeyStaysExpired(t *testing.T) {
 	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")
@@ -72,17 +72,17 @@ func TestExpiredSharedKeyStaysExpired(t *testing.T) {
 	p.do(p.read(4, "GET a"), "4 waits")
 	p.ExpectEvents("set a", "expire a")
 	p.abort(2, "3 ran $-1", "4 ran $-1")
-	p.ExpectEvents("expired a") // at once: it is no change of the saga
+	p.ExpectEvents("expired a") // published immediately, because the expiry is not part of the saga
 	p.abort(3)
 	p.ExpectEvents()
 	if n := p.Engine.KS.Len(0); n != 0 {
-		t.Errorf("%d keys are there once more", n)
+		t.Errorf("%d keys reappeared", n)
 	}
 	p.commit(4)
 	p.expectIdle()
 }
 
-// What a saga has read in one round is there in the next, though its time has come.
+// A key that a saga has read in one round still exists for it in the next, even if the key has expired in between.
 func TestReadsAreRepeatableForReaders(t *testing.T) {
 	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")
@@ -97,7 +97,8 @@ func TestReadsAreRepeatableForReaders(t *testing.T) {
 	p.expectIdle()
 }
 
-// So it is for a saga that writes: one that reads a large value in slices must not lose the second half.
+// The same holds for a saga that writes. One that reads a large value in slices must not lose the value halfway
+// through.
 func TestReadsAreRepeatableForWriters(t *testing.T) {
 	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")

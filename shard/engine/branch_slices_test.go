@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// A value that is stored slice by slice is there as a whole once the saga has committed. If that is aborted, the key is as it was.
+// TestSlicedStoreIsAtomic verifies that a value stored in several steps is complete once the saga commits, and that an
+// abort restores the old value.
 func TestSlicedStoreIsAtomic(t *testing.T) {
 	one := string(zset.AppendScore(nil, 1))
 	sets := [][]string{
@@ -42,13 +43,13 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 					info := all[slices.IndexFunc(all, func(info *command.Info) bool { return info.FullName == strs[0] })]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
 					if p.Engine.HandleTask(task); task.Result != engine.Ran {
-						t.Fatalf("%s has ended as %d", strs[0], task.Result)
+						t.Fatalf("%s: task result %d", strs[0], task.Result)
 					}
 				}
 			}
 			store(5)
 			if p.abort(5); p.Snapshot() != was {
-				t.Errorf("%s after it was undone, %s before", p.Snapshot(), was)
+				t.Errorf("got %s after the abort, want %s", p.Snapshot(), was)
 			}
 			store(6)
 			p.commit(6)

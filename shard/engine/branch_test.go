@@ -19,13 +19,12 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// part is a shard of which it is written down how its tasks end, and what it tells
-// coordinators.
+// testShard is a shard that records the results of its tasks and its responses to coordinators.
 type testShard struct {
 	*enginetest.Harness
 	t        testing.TB
 	got      []string
-	attempts map[engine.SagaID]uint64 // that have had a task
+	attempts map[engine.SagaID]uint64 // the last attempt of each saga that had a task
 }
 
 func newTestShard(t testing.TB) *testShard {
@@ -38,10 +37,10 @@ func newTestShard(t testing.TB) *testShard {
 	return p
 }
 
-// Answer implements engine.Coordinators.
+// Respond implements engine.Coordinators.
 func (p *testShard) Respond(a *engine.SagaResponse) {
 	if a.Shard != 2 {
-		p.t.Errorf("an answer from shard %d", a.Shard)
+		p.t.Errorf("response from unexpected shard %d", a.Shard)
 	}
 	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits", engine.ResponseKeyOffered: "handed"}[a.Kind]
 	p.got = append(p.got, fmt.Sprint(a.Saga, " ", name))
@@ -55,7 +54,7 @@ func (p *testShard) done(t *engine.Task) {
 	p.got = append(p.got, strings.TrimSpace(fmt.Sprint(t.Saga, " ", text)))
 }
 
-// run makes a task with a step for each line.
+// run returns a task with one step per command line.
 func (p *testShard) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
 	t := &engine.Task{Saga: saga, Attempt: attempt, Now: p.Now, Proto: reply.RESP2, First: p.attempts[saga] != attempt, Done: p.done}
 	p.attempts[saga] = attempt
@@ -77,7 +76,7 @@ func splitArgs(line string) (args [][]byte) {
 	return args
 }
 
-// do gives the shard a task and expects to hear this.
+// do runs a task and expects exactly the given results and responses.
 func (p *testShard) do(t *engine.Task, want ...string) {
 	p.t.Helper()
 	p.got = nil
@@ -100,7 +99,7 @@ func (p *testShard) abort(saga engine.SagaID, want ...string) {
 func (p *testShard) expect(want ...string) {
 	p.t.Helper()
 	if !slices.Equal(p.got, want) {
-		p.t.Errorf("heard %q, want %q", p.got, want)
+		p.t.Errorf("got %q, want %q", p.got, want)
 	}
 	p.got = nil
 }
@@ -108,11 +107,11 @@ func (p *testShard) expect(want ...string) {
 func (p *testShard) expectIdle() {
 	p.t.Helper()
 	if p.Engine.SagaCount() != 0 || p.Engine.AnyLocked() {
-		p.t.Errorf("%d sagas, locked %v", p.Engine.SagaCount(), p.Engine.AnyLocked())
+		p.t.Errorf("shard is not idle: %d sagas, locked = %v", p.Engine.SagaCount(), p.Engine.AnyLocked())
 	}
 }
 
-// post sends a command that may have to wait; its reply comes into the result.
+// post submits a command that may have to wait, and returns a pointer to its eventual reply.
 func (p *testShard) post(line string) *string {
 	args, out, text := splitArgs(line), &reply.Writer{}, new(string)
 	info, _ := p.Table.Resolve(args)
@@ -129,12 +128,12 @@ func TestCommitAndAbort(t *testing.T) {
 	p.do(p.run(7, 1, "INCR a", "GET a"), "7 ran :2 $1 2")
 	waits, passes := p.post("GET a"), p.post("GET b")
 	if *waits != "" || *passes != "$-1" {
-		t.Errorf("the locked key answered %q, another %q", *waits, *passes)
+		t.Errorf("GET returned %q for the locked key and %q for another key", *waits, *passes)
 	}
-	p.ExpectEvents() // held back
+	p.ExpectEvents() // events are held back until the commit
 	p.abort(7)
 	if *waits != "$1 1" {
-		t.Errorf("after the abort it is %q", *waits)
+		t.Errorf("GET returned %q after the abort", *waits)
 	}
 	p.ExpectEvents()
 	p.do(p.run(7, 2, "INCR a"), "7 ran :2")
@@ -146,24 +145,24 @@ func TestCommitAndAbort(t *testing.T) {
 	p.expectIdle()
 }
 
-// What belongs to an attempt that is over, or never was here, changes nothing.
+// TestAttempts verifies that tasks of a finished or unknown attempt change nothing.
 func TestAttempts(t *testing.T) {
 	p := newTestShard(t)
 	p.do(p.run(7, 1, "INCR a"), "7 ran :1")
 	old := p.run(7, 1, "INCR a")
-	p.do(p.run(7, 2, "INCR a"), "7 ran :1") // undoes the last one
+	p.do(p.run(7, 2, "INCR a"), "7 ran :1") // rolls back the previous attempt
 	p.do(old, "7 elsewhere")
 	p.do(&engine.Task{Kind: engine.TaskAbort, Saga: 7, Attempt: 1, Now: p.Now})
 	p.commit(7)
 	p.Expect("GET a", "$1 1")
-	p.do(p.run(7, 2), "7 elsewhere") // not there any more
+	p.do(p.run(7, 2), "7 elsewhere") // the branch no longer exists
 	p.expectIdle()
 }
 
 func TestOlderWins(t *testing.T) {
 	p := newTestShard(t)
 	p.do(p.run(5, 1, "INCR a"), "5 ran :1")
-	p.do(p.run(7, 1, "INCR a"), "7 waits") // younger
+	p.do(p.run(7, 1, "INCR a"), "7 waits") // younger than the holder
 	p.do(p.run(3, 1, "INCR a"), "5 wound", "3 waits")
 	p.abort(5, "3 ran :1")
 	p.do(p.run(5, 2, "INCR a"), "5 waits")
@@ -182,31 +181,31 @@ func TestWholeShard(t *testing.T) {
 	behind := p.post("GET b")
 	p.commit(5, "7 ran")
 	if *behind != "" {
-		t.Errorf("a command passed a lock on all keys: %q", *behind)
+		t.Errorf("a command bypassed the lock on all keys: %q", *behind)
 	}
 	p.commit(7)
 	if *behind != "$-1" {
-		t.Errorf("then it is %q", *behind)
+		t.Errorf("GET returned %q after the commit", *behind)
 	}
 	p.expectIdle()
 }
 
-// Replies that nobody wants are not kept.
+// TestDiscardReplies verifies that a task with DiscardReplies keeps no replies.
 func TestDiscardReplies(t *testing.T) {
 	p := newTestShard(t)
 	task := p.run(5, 1, "SET a 1", "GET a")
 	task.DiscardReplies = true
 	p.do(task, "5 ran")
 	if len(task.Ends) != 0 || !task.Wrote {
-		t.Errorf("%d replies, wrote %v", len(task.Ends), task.Wrote)
+		t.Errorf("%d replies, Wrote = %v", len(task.Ends), task.Wrote)
 	}
 	p.commit(5)
 	p.Expect("GET a", "$1 1")
 	p.expectIdle()
 }
 
-// Blocked clients are served when the saga commits, before those who wait for its locks, and
-// not when it is aborted.
+// TestServedAtCommit verifies that blocked clients are served when a saga commits, ahead of those waiting for its
+// locks, and not when it aborts.
 func TestServedAtCommit(t *testing.T) {
 	p := newTestShard(t)
 	var served string
@@ -223,12 +222,12 @@ func TestServedAtCommit(t *testing.T) {
 	p.do(wait(1), "3 ran")
 	p.abort(3)
 	if p.Engine.Waiting() != 0 {
-		t.Error("an aborted saga waits")
+		t.Error("the waiter of an aborted saga is still queued")
 	}
 	p.do(wait(2), "3 ran")
 	p.commit(3)
 	p.do(p.run(5, 1, "RPUSH l x y"), "5 ran :2")
-	p.post("GET other") // whatever runs meanwhile serves nobody
+	p.post("GET other") // other commands in the meantime must not serve the waiter
 	p.abort(5)
 	p.do(p.run(6, 1, "RPUSH l x y"), "6 ran :2")
 	popped := p.post("LPOP l")
@@ -242,7 +241,7 @@ func TestServedAtCommit(t *testing.T) {
 	p.expectIdle()
 }
 
-// A key is handed to the saga of a blocked client before anybody else sees it.
+// TestHandedOver verifies that a key is handed to a blocked client's saga before anything else can see it.
 func TestHandedOver(t *testing.T) {
 	p := newTestShard(t)
 	var handed string
@@ -257,21 +256,21 @@ func TestHandedOver(t *testing.T) {
 	p.Do("RPUSH l x")
 	popped := p.post("LPOP l")
 	if handed != "l 1" || *popped != "" {
-		t.Errorf("handed %q, popped %q", handed, *popped)
+		t.Errorf("handed over %q, popped %q", handed, *popped)
 	}
-	p.do(p.run(4, 1, "LLEN l"), "9 wound", "4 waits") // it is older
+	p.do(p.run(4, 1, "LLEN l"), "9 wound", "4 waits") // older than the holder
 	p.abort(9, "4 ran :1")
 	p.do(p.run(9, 2, "LPOP l"), "9 waits")
 	p.commit(4, "9 ran $1 x")
 	p.commit(9)
 	if *popped != "$-1" {
-		t.Errorf("popped %q after the saga took the last", *popped)
+		t.Errorf("popped %q after the saga took the last element", *popped)
 	}
 	p.expectIdle()
 }
 
-// A saga that waits says so again from time to time, and whom it waits for is wounded again.
-// The time for that is the node's, wherever a coordinator's clock has taken the shard's.
+// TestNotificationsAreResent verifies that the wait and wound notifications for a blocked saga are repeated
+// periodically. The interval follows the node's clock, even if a task has advanced the shard's time.
 func TestNotificationsAreResent(t *testing.T) {
 	p := newTestShard(t)
 	p.Engine.Tick(p.Now)
@@ -285,7 +284,7 @@ func TestNotificationsAreResent(t *testing.T) {
 	p.expect("7 wound", "6 waits")
 	p.Engine.Tick(p.Now + 1600)
 	p.expect()
-	p.Engine.Tick(p.Now - 60_000) // it is set back
+	p.Engine.Tick(p.Now - 60_000) // the clock is set back
 	p.expect("7 wound", "6 waits")
 }
 
@@ -293,40 +292,40 @@ var boomSpec = command.Spec{
 	Name: "boom", Arity: 2, Flags: command.Write, Keys: command.Key1(command.RW), Route: command.RouteSingle,
 }
 
-// boom is a defect.
+// boom simulates a bug in a command handler.
 func boom(*engine.Ctx) { panic("boom") }
 
-// stumbles runs f, which panics with boom.
+// expectPanic runs f, which must panic in boom.
 func (p *testShard) expectPanic(f func()) {
 	p.t.Helper()
 	defer func() {
 		if r := recover(); r != "boom" {
-			p.t.Errorf("the supervisor hears of %v", r)
+			p.t.Errorf("recovered %v, want the panic from boom", r)
 		}
 	}()
 	f()
 }
 
-// A step that panics fails its saga and nobody else's.
+// TestFailingStep verifies that a step that panics fails only its own saga.
 func TestFailingStep(t *testing.T) {
 	p := newTestShard(t)
 	p.do(p.run(3, 1, "SET b 1"), "3 ran +OK")
 	fails := p.run(5, 1, "SET a 1", "BOOM a")
 	p.expectPanic(func() { p.Engine.HandleTask(fails) })
 	if fails.Result != engine.Failed {
-		t.Errorf("the task ends as %d", fails.Result)
+		t.Errorf("task result = %d, want Failed", fails.Result)
 	}
 	waits := p.post("GET a")
 	p.abort(5)
 	if *waits != "$-1" {
-		t.Errorf("after the abort it is %q", *waits)
+		t.Errorf("GET returned %q after the abort", *waits)
 	}
 	p.commit(3)
 	p.expectIdle()
 }
 
-// A command that panics after it has waited is answered, as are all who wait for the
-// same lock, and the saga that let them go.
+// TestFailingWaiter verifies that a command that panics after waiting for a lock gets an error reply, and that the
+// other waiters for that lock still run.
 func TestFailingWaiter(t *testing.T) {
 	const internal = "-" + string(reply.ErrInternal)
 	p := newTestShard(t)
@@ -343,12 +342,12 @@ func TestFailingWaiter(t *testing.T) {
 	r.Done = func() { done++ }
 	p.expectPanic(func() { p.Engine.HandleMessage(r) })
 	if got := strings.TrimSpace(string(r.Out.Buf)); got != internal || done != 1 {
-		t.Errorf("without waiting: %q, %d times", got, done)
+		t.Errorf("without waiting: reply %q, Done called %d times", got, done)
 	}
 	p.expectIdle()
 }
 
-// BenchmarkTask is a saga's life on a shard: it runs one step, and commits.
+// BenchmarkTask measures the lifetime of a saga on one shard: one step and a commit.
 func BenchmarkTask(b *testing.B) {
 	for _, line := range []string{"GET key", "SET key value"} {
 		b.Run(line, func(b *testing.B) {

@@ -2,18 +2,18 @@ package engine
 
 import "github.com/troupedb/troupe/shard/command"
 
-// Handler carries out one command on one shard. It parses the arguments, checks them, changes data,
-// and appends exactly one reply, after the last error check.
+// Handler executes one command on one shard. It parses and validates the arguments, changes the data, and appends
+// exactly one reply, after the last error check.
 type Handler func(c *Ctx)
 
-// Command joins a row to its handler. The type packages list theirs as Commands.
+// Command pairs a command's spec with its handler. Each data type package exports a list of them named Commands.
 type Command struct {
 	Spec *command.Spec
 	Run  Handler
 }
 
-// Handlers returns the handlers of commands by the IDs that table gave their
-// rows. Rows of other layers have none.
+// Handlers returns the handlers of commands, indexed by their IDs in table. The entries for commands that other layers
+// implement are nil.
 func Handlers(table *command.Table, commands []Command) []Handler {
 	bySpec := make(map[*command.Spec]Handler, len(commands))
 	for _, c := range commands {

@@ -2,11 +2,10 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// Config is an immutable snapshot of the configuration that shards read. Names are those of CONFIG GET
-// without dashes.
+// Config is an immutable snapshot of the settings that shards use. The fields correspond to parameters of CONFIG GET.
 type Config struct {
 	MaxBulkLen       int64 // proto-max-bulk-len, bytes
-	MaxReply         int   // proto-max-reply-len, bytes; 0: DefaultMaxReply
+	MaxReply         int   // proto-max-reply-len, bytes; 0 means DefaultMaxReply
 	HashMaxEntries   int   // hash-max-listpack-entries
 	HashMaxValue     int   // hash-max-listpack-value, bytes
 	ListMaxSize      int   // list-max-listpack-size: entries, or -1..-5 for 4..64 KiB
@@ -14,25 +13,25 @@ type Config struct {
 	ZSetMaxEntries   int   // zset-max-listpack-entries
 	ZSetMaxValue     int   // zset-max-listpack-value, bytes
 	HLLSparseMax     int   // hll-sparse-max-bytes
-	StreamMaxEntries int   // stream-node-max-entries, 0: any
-	StreamMaxBytes   int   // stream-node-max-bytes, 0: any
+	StreamMaxEntries int   // stream-node-max-entries; 0 means no limit
+	StreamMaxBytes   int   // stream-node-max-bytes; 0 means no limit
 	Notify           Class // notify-keyspace-events
-	// TrackedKeys is of how many keys a node remembers which clients have copies, 0: of all.
+	// TrackedKeys is the maximum number of keys that a node tracks for client-side caching, or 0 for no limit.
 	TrackedKeys           int64
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
 }
 
-// Follows tells whether the cluster follows a master, so that writes are that master's.
+// HasUpstream reports whether the cluster follows an upstream Redis server, from which all writes then come.
 func (c *Config) HasUpstream() bool { return c.NoExpiry }
 
-// Eviction is how keys are evicted when the node has more memory in use than it may.
+// Eviction holds the settings that control eviction when a node exceeds maxmemory.
 type Eviction struct {
-	MaxMemory int64           // maxmemory in bytes, 0: there is no limit
+	MaxMemory int64           // maxmemory, bytes; 0 means no limit
 	Policy    keyspace.Policy // maxmemory-policy
 	Samples   int             // maxmemory-samples
 	Tenacity  int             // maxmemory-eviction-tenacity, 0 to 100
-	// MaxClients is maxmemory-clients: what the buffers of all clients may take, in bytes, 0: any.
+	// MaxClients is maxmemory-clients, the limit in bytes on the buffers of all clients together. Zero means no limit.
 	MaxClients int64
 }
 
@@ -53,10 +52,10 @@ func DefaultConfig() *Config {
 	}
 }
 
-// Class is a set of keyspace event classes, as notify-keyspace-events has them.
+// Class is a set of keyspace event classes, as configured by notify-keyspace-events.
 type Class uint16
 
-// The classes and their letters.
+// The classes, with their letters in notify-keyspace-events.
 const (
 	NotifyKeyspace Class = 1 << iota // K
 	NotifyKeyevent                   // E

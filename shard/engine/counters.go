@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// NodeCounters keeps the cumulative counters of shards that have been closed on a node, so that the node's totals do not
-// decrease when a shard moves away. It is safe for concurrent use.
+// NodeCounters keeps the cumulative counters of shards that have been closed on a node, so that the node's totals do
+// not decrease when a shard moves away. It is safe for concurrent use.
 type NodeCounters struct {
 	// ID distinguishes this process from other nodes and from earlier runs of this node. Set it before use.
 	ID uint64
@@ -21,7 +21,7 @@ type closedCounters struct {
 	sum    keyspace.Counters
 }
 
-// update replaces the state by a changed copy, which it returns. change may be called more than once.
+// update replaces the state with a modified copy, which it returns. change may be called more than once.
 func (c *NodeCounters) update(change func(*closedCounters)) closedCounters {
 	for {
 		old, next := c.state.Load(), closedCounters{}
@@ -38,8 +38,8 @@ func (c *NodeCounters) update(change func(*closedCounters)) closedCounters {
 type CounterReport struct {
 	Node   uint64            // NodeCounters.ID
 	Resets uint64            // how often the counters have been reset; only reports with the same value are comparable
-	Open   keyspace.Counters // of the reporting shards
-	Closed keyspace.Counters // of all shards that the node has closed
+	Open   keyspace.Counters // sum over the reporting shards
+	Closed keyspace.Counters // sum over all shards that the node has closed
 }
 
 // Report returns a report that includes no open shard.
@@ -59,7 +59,7 @@ func (c *NodeCounters) Reset() (resets uint64) {
 	return c.update(func(s *closedCounters) { *s = closedCounters{resets: s.resets + 1} }).resets
 }
 
-// counting connects a shard's counters to those of its node.
+// counterState connects a shard's counters to those of its node.
 type counterState struct {
 	nodeCounters *NodeCounters // nil if the shard belongs to no node
 	resets       uint64        // the last reset that the shard has applied

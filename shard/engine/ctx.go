@@ -10,53 +10,53 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Ctx is one run of a command: its arguments, its key, and what it may use. Args and Key.Name are
-// valid during the call only.
+// Ctx is the context of one command execution: its arguments, its key, and the state that it may use. Args and Key.Name
+// are valid only until the handler returns.
 type Ctx struct {
 	Args [][]byte
 	Out  *reply.Writer
 	KS   *keyspace.Keyspace
-	Key  keyspace.Key // of the one key; only DB is set for a command without one
-	Name string       // full name of the command, for error texts
+	Key  keyspace.Key // the command's key; only DB is set if it has none
+	Name string       // full name of the command, for error messages
 	Cfg  *Config
 	Rand *rng.Rand
 
-	// Slice, if not nil, asks for a part of the reply.
+	// Slice, if not nil, requests only a part of the reply.
 	Slice *Slice
 
 	engine      *Engine
-	maxElements int  // Request.Most
-	abandoned   bool // see Long
+	maxElements int  // see Request.MaxElements
+	abandoned   bool // see ExceedsBudget
 }
 
-// Long tells that the command must end at once, without a reply or a change, as it is about to read so many elements while an
-// event loop waits for it. It runs again elsewhere. Reading takes about a quarter of the time of other work.
+// ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
+// If so, the handler must return immediately without replying or changing anything, and the command is run again off
+// the event loop. Reading an element counts as about a quarter of other work.
 func (c *Ctx) ExceedsBudget(n int) bool {
 	c.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
 	return c.abandoned
 }
 
-// readsAtOnce is how many elements are read in the time in which one is stored.
+// readsPerWrite is the number of elements that can be read in the time it takes to store one.
 const readsPerWrite = 4
 
 // Now returns the shard's time in Unix milliseconds.
 func (c *Ctx) Now() int64 { return c.KS.Now() }
 
-// Find returns the record of the key, or 0, and counts an access.
+// Find returns the key's record, or 0 if the key does not exist. It counts as an access.
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }
 
-// Look is Find that does not count as a use of the key.
+// FindNoTouch is like Find, but does not update the key's access clock.
 func (c *Ctx) FindNoTouch() data.Ref {
 	c.KS.NoTouch = true
 	return c.KS.Find(&c.Key)
 }
 
-// FindString is Find for a command on strings: ok is false, and the error is
-// written, if the key holds another type. The record is 0 if there is no key.
+// FindString is FindKind for strings.
 func (c *Ctx) FindString() (r data.Ref, ok bool) { return c.FindKind(keyspace.String) }
 
-// FindKind is Find for a command on values of a kind: ok is false, and the error is
-// written, if the key holds another type. The record is 0 if there is no key.
+// FindKind is like Find, but expects a value of the given kind. If the key holds another type, it writes a WRONGTYPE
+// error and ok is false. r is 0 if the key does not exist.
 func (c *Ctx) FindKind(kind keyspace.Kind) (r data.Ref, ok bool) {
 	r = c.KS.Find(&c.Key)
 	if r != 0 && c.KS.Kind(r) != kind {
@@ -66,8 +66,8 @@ func (c *Ctx) FindKind(kind keyspace.Kind) (r data.Ref, ok bool) {
 	return r, true
 }
 
-// StringBytes returns the string in record r. The view is valid until the next
-// change; scratch holds an integer's digits.
+// StringBytes returns the string in record r. An integer is formatted into scratch; otherwise the result is a view that
+// is valid until the next change.
 func (c *Ctx) StringBytes(r data.Ref, scratch *[20]byte) []byte {
 	val := c.KS.Arena.Val(r)
 	if c.KS.IsInt(r) {
@@ -76,7 +76,7 @@ func (c *Ctx) StringBytes(r data.Ref, scratch *[20]byte) []byte {
 	return val
 }
 
-// IntOf returns the integer that the string in record r is the text of.
+// IntOf returns the string in record r as an integer. ok is false if it is not one.
 func (c *Ctx) IntOf(r data.Ref) (n int64, ok bool) {
 	val := c.KS.Arena.Val(r)
 	if c.KS.IsInt(r) {
@@ -87,8 +87,8 @@ func (c *Ctx) IntOf(r data.Ref) (n int64, ok bool) {
 
 func intOf(val []byte) int64 { return int64(binary.LittleEndian.Uint64(val)) }
 
-// Object returns the key's object of type T. ok is false, and the error is
-// written, if the key holds another type; there is no key if r is 0.
+// Object returns the key's value as a T. If the key holds another type, it writes a WRONGTYPE error and ok is false. r
+// is 0 if the key does not exist.
 func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 	r = c.KS.Find(&c.Key)
 	if r == 0 {
@@ -103,34 +103,33 @@ func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 	return o, 0, false
 }
 
-// Changed tells watchers that the key's value has changed, and publishes a keyspace event of that
-// class.
+// Changed signals to watchers that the key's value has changed, and publishes a keyspace event.
 func (c *Ctx) Changed(class Class, event string) {
 	c.engine.keyChanged(&c.Key)
 	c.Notify(class, event)
 }
 
-// Notify only publishes a keyspace event.
+// Notify publishes a keyspace event without marking the key as changed.
 func (c *Ctx) Notify(class Class, event string) {
 	if c.Cfg.Notify&class != 0 {
 		c.engine.notify(&c.Key, class, event)
 	}
 }
 
-// Ready tells the engine that the key may now serve blocked clients.
+// SignalReady signals that the key may now be able to serve blocked clients.
 func (c *Ctx) SignalReady() {
 	if len(c.engine.waiting) > 0 {
 		c.engine.markReady(&c.Key)
 	}
 }
 
-// DeleteEmpty removes the key after its last element was removed.
+// DeleteEmpty removes the key after its last element has been removed.
 func (c *Ctx) DeleteEmpty() {
 	c.KS.Remove(&c.Key, c.KS.Peek(&c.Key))
 	c.Notify(NotifyGeneric, "del")
 }
 
-// Int parses argument i as a 64-bit integer, or writes the error.
+// Int parses argument i as a 64-bit integer. On failure it writes an error reply and returns false.
 func (c *Ctx) Int(i int) (int64, bool) {
 	n, ok := num.ParseInt(c.Args[i])
 	if !ok {
@@ -139,7 +138,7 @@ func (c *Ctx) Int(i int) (int64, bool) {
 	return n, ok
 }
 
-// Float parses argument i as a double, or writes the error.
+// Float parses argument i as a double. On failure it writes an error reply and returns false.
 func (c *Ctx) Float(i int) (float64, bool) {
 	f, ok := num.ParseFloat(c.Args[i])
 	if !ok {
@@ -148,10 +147,10 @@ func (c *Ctx) Float(i int) (float64, bool) {
 	return f, ok
 }
 
-// Is tells whether argument i is the word, which is given in upper case.
+// ArgIs reports whether argument i equals keyword, ignoring case. keyword must be in upper case.
 func (c *Ctx) ArgIs(i int, keyword string) bool { return IsKeyword(c.Args[i], keyword) }
 
-// IsWord compares without regard to case; word is given in upper case.
+// IsKeyword reports whether arg equals keyword, ignoring case. keyword must be in upper case.
 func IsKeyword(arg []byte, keyword string) bool {
 	if len(arg) != len(keyword) {
 		return false

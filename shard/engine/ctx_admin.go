@@ -1,12 +1,12 @@
 package engine
 
-// What INFO needs of the engine.
+// This file holds the accessors that INFO needs.
 
-// Engine returns the shard that the command runs on, for commands that describe it.
+// Engine returns the engine on which the command is running, for commands that inspect the shard.
 func (c *Ctx) Engine() *Engine { return c.engine }
 
-// Random returns one of the shard's random numbers.
+// Random returns the next number from the shard's random number generator.
 func (e *Engine) Random() uint64 { return e.rand.Uint64() }
 
-// Crowd returns how many keys are watched and how many have blocked clients.
+// WatchedAndBlocked returns the number of watched keys and the number of keys with blocked clients.
 func (e *Engine) WatchedAndBlocked() (watched, waiting int) { return len(e.watched), len(e.waiting) }

@@ -6,19 +6,18 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// What the steps of programs over whole shards, and of WATCH, need of the engine.
+// This file holds the operations needed by WATCH and by saga steps that work on a whole shard.
 
-// Watch adds a watcher to the key, and returns its version, for Unchanged.
+// Watch adds a watcher to the key and returns the version to pass to Unchanged.
 func (c *Ctx) Watch() (version uint64) { return c.engine.Watch(&c.Key) }
 
-// Unwatch ends one watch of the key.
+// Unwatch removes one watcher from the key.
 func (c *Ctx) Unwatch() { c.engine.Unwatch(&c.Key) }
 
-// Unchanged tells whether the key has not changed since that version.
+// Unchanged reports whether the key is unchanged since Watch returned version.
 func (c *Ctx) Unchanged(version uint64) bool { return c.engine.Unchanged(&c.Key, version) }
 
-// WriteKeys appends the names of a database's keys that match a pattern, each as a bulk,
-// and returns how many there are.
+// WriteKeys writes the name of each key in db that matches pattern as a bulk string, and returns the number of names.
 func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	everything := string(pattern) == "*"
 	e.KS.Scan(db, 0, e.KS.Len(db), func(r data.Ref) {
@@ -30,7 +29,7 @@ func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	return n
 }
 
-// Flush empties a database of this shard. Its watched keys count as changed.
+// Flush empties a database on this shard. Its watched keys count as changed.
 func (c *Ctx) Flush(db int) {
 	c.engine.TouchDB(db, db)
 	c.engine.tracking.clearForFlush(c.KS)
@@ -38,8 +37,8 @@ func (c *Ctx) Flush(db int) {
 	c.engine.MarkDBReady(db)
 }
 
-// SwapDB exchanges two databases of this shard. Watches and waiters stay with the name of their key in
-// its database, which now has the other value.
+// SwapDB swaps two databases on this shard. Watches and waiters stay with their database number and key name, and so
+// now refer to the other database's value.
 func (c *Ctx) SwapDB(a, b int) {
 	c.engine.Changes++
 	if a == b {

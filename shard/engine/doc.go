@@ -1,10 +1,13 @@
-// Package engine runs commands on one shard: a request goes in, a reply and effects come
-// out. It is a plain state machine without goroutines, clocks or sockets. Time comes with each
-// request, and random numbers from a seed. Keyspace events leave through Effects, answers to
-// sagas through Coordinators.
+// Package engine executes commands on one shard. An Engine is a deterministic state machine without goroutines, clocks
+// or sockets: a request goes in, and a reply and effects come out. Time arrives with each request, and random numbers
+// come from a seed. Keyspace events leave through Effects, and responses to sagas through Coordinators.
 //
-// Every engine command works on exactly one key, the Key of its Ctx, or on the whole shard (no key). A command
-// with several keys is a program of the coordinator that runs engine commands as its steps. So any command,
-// transaction or script may span shards. The type packages (str, list, hash, set, zset, bitmap, generic) hold
-// the handlers and their rows.
+// Every engine command works either on exactly one key, the Key of its Ctx, or on the whole shard. A command with
+// several keys is a program in the coordinator that runs engine commands as its steps, which is how any command,
+// transaction or script can span shards. The data type packages (str, list, hash, set, zset and others) provide the
+// handlers and their specs.
+//
+// Such a program runs as a saga: an isolated transaction that uses two-phase locking and, across nodes, two-phase
+// commit. An inline saga holds the mailbox locks of all its shards and calls Step directly. A message-based saga sends
+// each shard a Task and holds key locks until it commits or aborts.
 package engine

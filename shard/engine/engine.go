@@ -12,14 +12,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Effects takes the effects of a shard's commands besides their replies. Its methods are called
-// while the shard runs, and must not block or call back.
+// Effects receives the side effects of a shard's commands. Its methods are called while the shard is running, and must
+// not block or call back into it.
 type Effects interface {
 	// Notify publishes a keyspace event.
 	Notify(db int, class Class, event string, key []byte)
 }
 
-// Engine is one shard.
+// Engine is the state machine of one shard. It is not safe for concurrent use, except where a field or method says
+// otherwise.
 type Engine struct {
 	KS *keyspace.Keyspace
 	Counts
@@ -27,71 +28,72 @@ type Engine struct {
 	handlers []Handler
 	recording
 	cfg         *Config
-	clockOffset int64 // the shard's time minus the node's clock, milliseconds: see time.go
+	clockOffset int64 // the shard's time minus the node's clock, in milliseconds; see slewClock
 	ctx         Ctx
 	rand        *rng.Rand
 	locks       locks.Table
 	branches    branches
 
 	watched  map[watchKey]*watchEntry
-	versions uint64 // the last version of any key
+	versions uint64 // the last WATCH version issued for any key
 	tracking trackingTable
 
 	waiting   map[watchKey]*waitQueue
-	positions uint64         // the last position in any queue
-	ready     []keyspace.Key // whose waiters may be served
+	positions uint64         // the last position assigned in any queue
+	ready     []keyspace.Key // keys that may now be able to serve their waiters
 
 	assignment
 
-	// Behind is Progress.Behind of an export, else 0. Any goroutine may read it.
+	// ExportPendingBytes is Progress.PendingBytes of the current export, or 0 if there is none. Any goroutine may read
+	// it.
 	ExportPendingBytes atomic.Int64
 	export             *export
 	imports            *importState
 	origin             dataOrigin
-	scans              []*SnapshotScan      // under way, also the export's
-	retired            []*keyspace.Keyspace // data that has moved away, to be freed
+	scans              []*SnapshotScan      // scans in progress, including that of the export
+	retired            []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
 
 	counterState
 	keyCounts shardKeyCounts
 }
 
-// Counts are counted since the start of the shard.
+// Counts holds the cumulative counters of a shard.
 type Counts struct {
-	// Changes counts the changes of keys since the start.
+	// Changes counts changes to keys.
 	Changes uint64
-	// Commands counts the commands run, steps of sagas included.
+	// Commands counts executed commands, including saga steps.
 	Commands uint64
-	// Alone counts the sagas that have waited for others to release a shared key, as it was to
-	// expire.
+	// LockUpgradeWaits counts how often a saga had to wait for other sagas to release a shared key because the key had
+	// expired.
 	LockUpgradeWaits uint64
 }
 
-// Published are figures as of the last Tick, which any goroutine may read.
+// Published holds statistics as of the last Tick. Any goroutine may read them.
 type Published struct {
 	// Resident is the size of the shard's records in memory, in bytes.
 	Resident atomic.Int64
-	// Keys is how many keys the shard had in all databases.
+	// Keys is the number of keys in all databases of the shard.
 	Keys atomic.Int64
-	// Changed is Counts.Changes.
+	// ChangeCount mirrors Counts.Changes.
 	ChangeCount atomic.Uint64
-	// Ran is Counts.Commands.
+	// CommandCount mirrors Counts.Commands.
 	CommandCount atomic.Uint64
 	memoryAccount
 }
 
-// Options make an Engine.
+// Options configures a new Engine.
 type Options struct {
 	FirstSlot, Slots int
-	Seed             uint64 // of the hash function and the random numbers
+	Seed             uint64 // seeds the key hash function and the random number generator
 	Handlers         []Handler
 	Effects          Effects
 	Config           *Config
-	Recorder         Recorder         // nil: nobody wants records
-	Tracking         *Tracking        // nil: no client keeps copies
-	Changes          *changelog.Shard // nil: the node has no log
-	// Closed makes a shard that is not on this node until Open.
+	Recorder         Recorder         // optional
+	Tracking         *Tracking        // nil disables client-side caching
+	Changes          *changelog.Shard // nil if the node has no log
+	// Closed creates the shard in the closed state, in which it does not serve until Open is called.
 	Closed bool
-	Memory *Memory // the node's, nil: nobody wants to know what the shard takes
+	Memory *Memory // the node's memory accounting; optional
 	// Counters takes over the shard's counters when it is closed. It may be nil.
 	Counters *NodeCounters
 }
@@ -124,7 +126,7 @@ func New(o Options) *Engine {
 	return e
 }
 
-// SetConfig replaces the configuration from the next command on.
+// SetConfig replaces the configuration, starting with the next command.
 func (e *Engine) SetConfig(cfg *Config) {
 	e.cfg, e.limited = cfg, cfg.MaxMemory > 0 && e.memory != nil
 	e.KS.SetAccessPolicy(cfg.AccessPolicy)
@@ -132,40 +134,41 @@ func (e *Engine) SetConfig(cfg *Config) {
 	e.tracking.trim(cfg.TrackedKeys)
 }
 
-// Request is one command for a shard.
+// Request is one command to be executed on a shard.
 type Request struct {
 	Cmd  *command.Info
 	DB   int
 	Slot uint16
-	// Key is the position of the key in Args, 0 for a command on the whole shard.
+	// Key is the position of the key in Args, or 0 for a command on the whole shard.
 	Key  int
 	Args [][]byte
 	Out  *reply.Writer
-	Now  int64 // by this node's clock, Unix milliseconds
-	// Client is who sends the command, if that matters.
+	Now  int64 // this node's clock, in Unix milliseconds
+	// Client describes the sender. It may be the zero value if none of its options apply.
 	Client Client
-	// Most, if not 0, is about how many elements the command may handle, as an event loop waits for it, see Ctx.Long.
+	// MaxElements, if not 0, is the approximate number of elements that the command may process while an event loop
+	// waits for it. See Ctx.ExceedsBudget.
 	MaxElements int
-	// Allowance selects the limits of a read that is not part of a saga.
+	// Limits selects the limits of a read that is not part of a saga.
 	Limits LimitClass
-	// Admit, if not nil, is called before a request runs that has waited at a lock. If it returns false, the request
-	// is refused.
+	// Admit, if not nil, is called before running a request that had to wait for a lock. If it returns false, the
+	// request is rejected.
 	Admit func() bool
-	// Done is called once the reply is in Out, if the request had to wait. Without Done it
-	// cannot wait: see Handle.
+	// Done is called once the reply is in Out, if the request had to wait. A request without Done cannot wait; see
+	// Handle.
 	Done func()
-	// Waits is Handle's result, for a request that is sent to the shard's actor.
+	// Waits receives the result of Handle when the request is sent to the shard's actor.
 	Waits bool
-	// Epoch is the shard's epoch as the sender knows it; 0: any.
+	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
-	// Refused tells that nothing was done, as the shard is not on this node or not under Epoch, or the key is in doubt.
-	// It is set before Handle returns, or before Done is called.
+	// Refused reports that the request was not executed, because the shard is not on this node, its epoch differs from
+	// Epoch, or the key is in doubt. It is set before Handle returns or before Done is called.
 	Refused bool
 }
 
-// Handle runs the request, or returns true if it must wait, as a saga has locked its key, or it takes long. Then a
-// request with Done stays in the key's queue, so it must own its memory. Handle has done nothing
-// with one without Done.
+// Handle executes a request. It returns true instead if the request must wait, either because a saga has locked its key
+// or because it exceeds MaxElements. A request with Done that finds its key locked stays in the key's queue, and must
+// therefore own its memory. A request without Done is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
 	if !e.serves(r.Epoch) {
 		r.Refused = true
@@ -191,15 +194,15 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 	return false
 }
 
-// Run runs f on the shard. It is for what is too rare to be a request or a task.
+// Run calls f on the shard. It is used for operations that are too rare to need a request or task type.
 func (e *Engine) Run(f func(*Engine)) {
 	e.markCountsDirty()
 	f(e)
 }
 
-// HandleMessage is Handle for a request that has come as a message. It always calls Done, now or
-// after the request has waited. If the command panics, its client gets an error, and the panic
-// goes on to the shard's supervisor.
+// HandleMessage is Handle for a request that arrived as a message. It always calls Done, either immediately or after
+// the request has waited. If the command panics, the client gets an error and the panic propagates to the shard's
+// supervisor.
 func (e *Engine) HandleMessage(r *Request) {
 	completed := false
 	defer func() {
@@ -213,7 +216,7 @@ func (e *Engine) HandleMessage(r *Request) {
 	}
 }
 
-// fail replies with an error to a request whose command has panicked.
+// fail completes a request whose command has panicked, with an error reply.
 func (r *Request) fail() {
 	r.Out.EndLimit()
 	r.Out.Buf = r.Out.Buf[:0]
@@ -221,7 +224,7 @@ func (r *Request) fail() {
 	r.Done()
 }
 
-// run runs the command. The caller has checked the locks.
+// run executes the command. The caller must have checked the locks.
 func (e *Engine) run(r *Request) {
 	c := &e.ctx
 	c.Args, c.Out, c.Cfg, c.Name, c.Slice, c.maxElements, c.abandoned = r.Args, r.Out, e.cfg, r.Cmd.FullName, nil, r.MaxElements, false
@@ -251,15 +254,15 @@ func (e *Engine) run(r *Request) {
 	}
 }
 
-// Unasked is the first word of a step that only looks whether a program may change a key: nobody has asked for that key's value,
-// so the lookup is not counted.
+// InternalLookup is used as the first argument of a step that only checks whether a program may change a key. No client
+// asked for the key's value, so the lookup counts as neither a hit nor a miss.
 var InternalLookup = []byte("~")
 
 func isInternalLookup(args [][]byte) bool {
 	return len(args) > 0 && len(args[0]) == 1 && args[0][0] == InternalLookup[0]
 }
 
-// record tells the recorder and walks that a command has ended, which may have changed data.
+// notifyRecorders signals to the recorder and the snapshot scans that a command has finished and may have changed data.
 func (e *Engine) notifyRecorders() {
 	if e.recorder != nil {
 		e.recorder.Done()
@@ -274,8 +277,8 @@ func (e *Engine) notifyRecorders() {
 	}
 }
 
-// mustWait tells whether the request's key is locked, or without a key any key of the shard. A
-// request with Done then joins the queue.
+// waitIfLocked reports whether a lock blocks the request. A request without a key is blocked by any lock on the shard.
+// If a blocked request has a Done function, it is added to the lock's queue.
 func (e *Engine) waitIfLocked(r *Request) bool {
 	key := locks.Key{DB: uint8(r.DB)}
 	if r.Key > 0 {
@@ -295,7 +298,7 @@ func (e *Engine) waitIfLocked(r *Request) bool {
 	return true
 }
 
-// runWaited runs a request that has waited at a lock.
+// runAfterWait runs a request that has been waiting for a lock.
 func (e *Engine) runAfterWait(r *Request) {
 	completed := false
 	defer func() {
@@ -311,12 +314,13 @@ func (e *Engine) runAfterWait(r *Request) {
 	r.Done()
 }
 
-// Locked tells whether a saga has locked the key.
+// Locked reports whether a saga holds or is waiting for a lock on the key.
 func (e *Engine) Locked(db int, name []byte) bool {
 	return e.locks.Len() > 0 && e.locks.Blocks(locks.KeyOf(db, name))
 }
 
-// Stops is Locked for a command at the time now that perhaps only reads, and then does not mind sagas that only read too.
+// MustWait reports whether a lock on the key blocks a command at time now. Shared locks do not block read-only
+// commands.
 func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
 	if !e.Locked(db, name) {
 		return false
@@ -325,8 +329,8 @@ func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
 	return !readOnly || !e.canReadShared(locks.KeyOf(db, name))
 }
 
-// shares tells whether a command that reads the key may run, as all sagas that have locked it only read. If the key's time has
-// come, it would end for them.
+// canReadShared reports whether a read-only command may run on a locked key. That requires all locks on the key to be
+// shared, and the key not to have expired, because the read would remove it while the sagas are using it.
 func (e *Engine) canReadShared(key locks.Key) bool {
 	if !e.locks.OnlyShared(key) {
 		return false
@@ -336,13 +340,13 @@ func (e *Engine) canReadShared(key locks.Key) bool {
 	return !e.KS.IsExpired(&k)
 }
 
-// AnyLocked tells whether sagas hold or wait for any lock of the shard.
+// AnyLocked reports whether any lock on the shard is held or waited for.
 func (e *Engine) AnyLocked() bool { return e.locks.Len() > 0 }
 
-// Crowded tells whether several sagas share a key.
+// HasSharedKeys reports whether any key is shared by more than one saga.
 func (e *Engine) HasSharedKeys() bool { return e.locks.HasSharedKeys() }
 
-// Step runs one command of a saga, without a look at locks. j, if not nil, takes how to undo it.
+// Step runs one command of a saga without checking locks. If j is not nil, it records how to undo the command.
 func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 	e.advance(r.Now)
 	if j != nil {
@@ -352,11 +356,11 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 	e.run(r)
 }
 
-// Left tells whether the last command has done nothing, as it takes longer than Request.Most allows.
+// Abandoned reports whether the last command did nothing because it exceeded Request.MaxElements.
 func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 
-// Tick does a bounded part of the shard's background work: it expires keys and frees memory. It
-// returns whether there is more, so that the next Tick comes soon.
+// Tick does a bounded amount of background work, such as expiring keys and freeing memory. It reports whether work
+// remains, in which case the caller should call it again soon.
 func (e *Engine) Tick(now int64) (more bool) {
 	e.slewClock(now)
 	e.advance(now)
@@ -375,7 +379,7 @@ func (e *Engine) Tick(now int64) (more bool) {
 	return more || e.KS.HasGarbage()
 }
 
-// What one Tick does at most. Each takes about 100 µs, so that no command waits longer.
+// Limits on the work done by one Tick. Each amounts to about 100 µs, which bounds the delay for commands.
 const (
 	expirePerTick  = 400
 	collectPerTick = 2000
@@ -398,8 +402,8 @@ func (e *Engine) Expired(k *keyspace.Key) {
 	}
 }
 
-// tellerOf returns what publishes the events of keys that are new, and of those that were looked for in vain; nil: nobody wants
-// these.
+// newLookupNotifier returns a function that publishes the "new" and "keymiss" keyspace events, or nil if both are
+// disabled.
 func (e *Engine) newLookupNotifier() func(k *keyspace.Key, missed bool) {
 	if e.cfg.Notify&(NotifyNew|NotifyMiss) == 0 {
 		return nil
@@ -421,7 +425,7 @@ func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
 	e.events = append(e.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 }
 
-// changed counts a change of a key and tells its watchers.
+// keyChanged counts a change to a key and notifies its watchers.
 func (e *Engine) keyChanged(k *keyspace.Key) {
 	e.Changes++
 	if len(e.watched) > 0 {

@@ -33,17 +33,17 @@ func TestWatch(t *testing.T) {
 		{"set", "SET k v", "SET k v", false},
 		{"another key", "SET k v", "SET l v", true},
 		{"made", "", "SET k v", false},
-		{"made elsewhere", "", "SET l v", true},
+		{"another key created", "", "SET l v", true},
 		{"deleted", "SET k v", "~del k", false},
-		{"nothing deleted", "", "~del k", true},
-		{"time to live", "SET k v", "PEXPIRE k 1000", false},
+		{"missing key deleted", "", "~del k", true},
+		{"expiry set", "SET k v", "PEXPIRE k 1000", false},
 		{"refused", "SET k v", "SETNX k w", true},
 		{"flushed", "SET k v", "~flushdb", false},
-		{"flushed without it", "SET l v", "~flushall", true},
+		{"flushed while missing", "SET l v", "~flushall", true},
 		{"swapped away", "SET k v", "~swapdb 0 1", false},
-		{"swapped with nothing", "SET l v", "~swapdb 1 0", true},
+		{"swapped while missing", "SET l v", "~swapdb 1 0", true},
 		{"swapped with itself", "SET k v", "~swapdb 0 0", true},
-		{"other databases flushed", "SET k v", "~swapdb 3 4", true},
+		{"other databases swapped", "SET k v", "~swapdb 3 4", true},
 	} {
 		h := newHarness(t)
 		if c.before != "" {
@@ -60,7 +60,7 @@ func TestWatch(t *testing.T) {
 		}
 		h.Do("~unwatch k")
 		if n := h.Engine.Watched(); n != 0 {
-			t.Errorf("%s: %d keys stay watched", c.name, n)
+			t.Errorf("%s: %d keys are still watched", c.name, n)
 		}
 	}
 }
@@ -78,8 +78,7 @@ func TestWatchersAreIndependent(t *testing.T) {
 	h.Expect("~unchanged k "+second, ":0")
 }
 
-// A watch of before the shard was lost with its process is over, though somebody else
-// watches the key now.
+// A watch from before the shard's process died must fail, even if another client is now watching the key.
 func TestWatchFromPreviousIncarnationFails(t *testing.T) {
 	h := newHarness(t)
 	h.Engine.Open(1)
@@ -103,13 +102,13 @@ func TestWatchAndExpiry(t *testing.T) {
 
 	h.Do("SET l v PX 100")
 	h.Now += 100
-	version = h.Do("~watch l")[1:] // past its time already: as good as absent
+	version = h.Do("~watch l")[1:] // already expired, so it counts as missing
 	h.Expect("~unchanged l "+version, ":1")
 	h.Do("GET l")
 	h.Expect("~unchanged l "+version, ":1")
 }
 
-// waiter waits for the head of a list; its reply goes to got.
+// waiter returns a Waiter that pops the head of a list and appends its reply to got.
 func waiter(h *enginetest.Harness, got *[]string, name string) *engine.Waiter {
 	claimed := false
 	return &engine.Waiter{
@@ -141,7 +140,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	}
 	h.Expect("LLEN q", ":1")
 	if n := h.Engine.Waiting(); n != 0 {
-		t.Errorf("%d keys are still awaited", n)
+		t.Errorf("%d keys still have waiters", n)
 	}
 }
 
@@ -185,7 +184,7 @@ func TestRemoveWaiter(t *testing.T) {
 	h.Engine.RemoveWaiter(key(h, "q"), w)
 	h.Do("RPUSH q x")
 	if len(got) != 0 || h.Engine.Waiting() != 0 {
-		t.Errorf("served %q, %d keys awaited", got, h.Engine.Waiting())
+		t.Errorf("served %q, and %d keys have waiters", got, h.Engine.Waiting())
 	}
 }
 
@@ -216,18 +215,18 @@ func TestTickExpires(t *testing.T) {
 	ticks := 1
 	for h.Engine.Tick(h.Now) {
 		if ticks++; ticks > 100 {
-			t.Fatal("there is always more")
+			t.Fatal("Tick never runs out of work")
 		}
 	}
 	if ticks < 5 {
-		t.Errorf("all went in %d ticks", ticks)
+		t.Errorf("expiry took only %d ticks, so a tick is not bounded", ticks)
 	}
 	if n := h.Engine.KS.Len(0); n > 1+5000/4 {
-		t.Errorf("%d keys left", n)
+		t.Errorf("%d keys remain", n)
 	}
 	h.Engine.Flush()
 	if len(h.Events) != 5001-h.Engine.KS.Len(0) || !strings.HasPrefix(h.Events[0], "expired k") {
-		t.Errorf("%d events, the first %s", len(h.Events), h.Events[0])
+		t.Errorf("%d events, of which the first is %s", len(h.Events), h.Events[0])
 	}
 }
 
@@ -236,7 +235,7 @@ func TestChangesAreCounted(t *testing.T) {
 	for _, line := range []string{"SET a 1", "INCR a", "GET a", "SETNX a 2", "~del a", "~del a", "SET b 1", "SET c 1", "~flushdb"} {
 		h.Do(line)
 	}
-	if got := h.Engine.Changes; got != 7 { // a flush counts its keys
+	if got := h.Engine.Changes; got != 7 { // a flush counts each of its keys
 		t.Errorf("%d changes, want 7", got)
 	}
 	if got := h.Engine.Commands; got != 9 {

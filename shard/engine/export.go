@@ -6,29 +6,27 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// A shard moves as a sequence of chunks. ExportChunk makes them at one node, and ImportChunk takes
-// them at another, in order. A chunk is
+// A shard moves as a sequence of chunks, which ExportChunk produces on the source node and ImportChunk consumes, in
+// order, on the target. Each chunk has a little-endian header followed by a body. The header is:
 //
-//	byte 0        its kind
-//	bytes 1-8     the move
-//	bytes 9-16    its number, from 0 on
-//	bytes 17-24   the shard's time, Unix milliseconds
+//   - byte 0: the kind
+//   - bytes 1-8: the move number
+//   - bytes 9-16: the sequence number, starting at 0
+//   - bytes 17-24: the shard's time in Unix milliseconds
 //
-// all little endian, and then its body. The first chunk has the shard's slots and the seed of its
-// hashes: a SCAN's cursor is a position in the order of hashes, and stays valid. The last chunk
-// says that the data is complete. It has the last version of watched keys, so that versions go on
-// from there: a key that was watched before the move counts as changed after it.
+// The first chunk carries the shard's slot range and hash seed. A SCAN cursor is a position in hash order, so keeping
+// the seed keeps cursors valid. The last chunk marks the data as complete. It carries the latest WATCH version, from
+// which the target continues, so a key that was watched before the move counts as changed after it.
 const (
-	chunkBegin   = iota // first slot, slots, seed
-	chunkData           // operations of keyspace.Walk, or the end of some
-	chunkEnd            // seed of random numbers, versions, positions, changes
-	chunkPartial        // operations that go on in the next chunk
+	chunkBegin   = iota // first slot, slot count, hash seed
+	chunkData           // operations of a keyspace.SnapshotScan, or the rest of partial ones
+	chunkEnd            // random seed, last WATCH version, last waiter position, change count
+	chunkPartial        // operations that continue in the next chunk
 
 	chunkHeaderSize = 25
-	// MaxChunk is more than any chunk has that was made with a max of at most
-	// MaxChunkSize.
+	// MaxChunk is the maximum size of a chunk in bytes, including its header.
 	MaxChunk = MaxChunkSize + chunkHeaderSize
-	// MaxChunkSize bounds what ExportChunk is asked for.
+	// MaxChunkSize is the maximum size of a chunk's body in bytes.
 	MaxChunkSize = 256 << 10
 )
 
@@ -38,27 +36,27 @@ type export struct {
 	bytes int64
 	ks    *keyspace.Keyspace
 	scan  *SnapshotScan
-	ops   []byte // from data, still to be sent
+	ops   []byte // produced by scan but not sent yet
 	done  bool
 }
 
-// Progress tells how far a move has come.
+// Progress describes how far a move has got.
 type Progress struct {
-	Keys         int   // keys sent; a large one that is sent again counts again
-	Bytes        int64 // of chunks
-	Remaining    int   // about how many keys the walk has not reached yet
-	PendingBytes int   // about how many bytes the walk has read, or changes have added, that are still to be sent
+	Keys         int   // keys sent; a large key counts again each time that it is resent
+	Bytes        int64 // total size of the chunks
+	Remaining    int   // approximate number of keys that the scan has not reached
+	PendingBytes int   // approximate bytes of scanned data and changes that have not been sent
 }
 
-// BeginExport begins an export of the shard, which goes on serving, and ends an earlier one.
+// BeginExport starts exporting the shard, ending any earlier export. The shard keeps serving.
 func (e *Engine) BeginExport(move uint64) {
 	e.EndExport(true)
 	e.export = &export{move: move, ks: e.KS, scan: NewSnapshotScan(e)}
 }
 
-// ExportChunk returns the next chunk of the move, with a body of max bytes at most; nil: there is
-// nothing to send now. The body may be empty, if the walk has found no keys in this part. done is
-// true once the shard is Sealed and all has been sent. After that, call EndExport before Unseal.
+// ExportChunk returns the next chunk of the move, with a body of at most max bytes, or nil if there is nothing to send
+// right now. The body may be empty if the scan found no keys in its current range. done is true once the shard is
+// Sealed and everything has been sent. After that, call EndExport before Unseal.
 func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
 	x := e.export
 	switch {
@@ -89,10 +87,10 @@ func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
 	return x.finishChunk(chunk), x.done
 }
 
-// behind is Progress.Behind.
+// pendingBytes computes Progress.PendingBytes.
 func (x *export) pendingBytes() int { return len(x.ops) + x.scan.PendingBytes() }
 
-// ExportProgress tells how far the export has come.
+// ExportProgress returns the progress of the current export.
 func (e *Engine) ExportProgress() Progress {
 	x := e.export
 	if x == nil {
@@ -101,8 +99,8 @@ func (e *Engine) ExportProgress() Progress {
 	return Progress{Keys: x.scan.Sent(), Bytes: x.bytes, Remaining: x.scan.Remaining(), PendingBytes: x.pendingBytes()}
 }
 
-// EndExport ends the export, if there is one. Without keep it drops the shard's data, which another
-// node has now, and which Tick frees bit by bit. The shard must be Closed for that.
+// EndExport ends the export, if there is one. Unless keep is set, it also drops the shard's data, which is now on
+// another node, and Tick frees the memory incrementally. The shard must be closed in that case.
 func (e *Engine) EndExport(keep bool) {
 	if e.export != nil {
 		e.export.scan.End()
@@ -113,13 +111,13 @@ func (e *Engine) EndExport(keep bool) {
 		return
 	}
 	if !e.closed {
-		panic("engine: data of an open shard is to be dropped")
+		panic("engine: cannot drop the data of an open shard")
 	}
 	_, _, seed := e.KS.Params()
 	e.retire(e.newEmptyKeyspace(seed))
 }
 
-// newChunk returns the head of a chunk, with room for so many bytes more.
+// newChunk returns the header of a chunk, with spare capacity for its body.
 func (x *export) newChunk(kind byte, capacity int) []byte {
 	b := binary.LittleEndian.AppendUint64(append(make([]byte, 0, chunkHeaderSize+max(capacity, 64)), kind), x.move)
 	b = binary.LittleEndian.AppendUint64(b, x.seq)

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// moveAll brings what is left of p's export to another engine, and returns that.
+// finishMove completes p's export, imports chunks and the rest into a new engine, and returns that engine.
 func (p *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	p.t.Helper()
 	p.Engine.Seal()
@@ -16,7 +16,7 @@ func (p *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 		var chunk []byte
 		chunk, done = p.Engine.ExportChunk(9, 1<<16)
 		if chunk == nil && !done {
-			p.t.Fatal("the export stands still")
+			p.t.Fatal("the export is stuck")
 		}
 		chunks = append(chunks, chunk)
 	}
@@ -35,7 +35,7 @@ func (p *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	return to
 }
 
-// walk takes the chunks that there are while a saga holds a key.
+// availableChunks returns the chunks that can be exported while a saga holds a key.
 func (p *testShard) availableChunks() (chunks [][]byte) {
 	for {
 		chunk, _ := p.Engine.ExportChunk(9, 1<<16)
@@ -46,8 +46,8 @@ func (p *testShard) availableChunks() (chunks [][]byte) {
 	}
 }
 
-// A key that a saga has deleted when the walk comes by, and that is undone, travels:
-// whether the saga has begun after the export or before.
+// TestExportIncludesRolledBackDelete verifies that a key is exported if a saga had deleted it when the scan passed and
+// then aborts, whether the saga started before or after the export.
 func TestExportIncludesRolledBackDelete(t *testing.T) {
 	for _, late := range []bool{true, false} {
 		p := newTestShard(t)

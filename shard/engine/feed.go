@@ -7,17 +7,18 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// feeding is what a shard has while replicas that are Redis servers follow it.
+// feedState is the state of a shard while downstream Redis servers follow it.
 type feedState struct {
-	feed          *feed.Shard // nil: none does
-	plainHandlers []Handler   // the shard's handlers without a feed
+	feed          *feed.Shard // nil if there are no downstream servers
+	plainHandlers []Handler   // the shard's original, unwrapped handlers
 }
 
-// Feed returns the shard's part of the node's feed, nil if no replica follows it.
+// Feed returns the shard's part of the node's feed, or nil if no downstream server follows it.
 func (f *feedState) Feed() *feed.Shard { return f.feed }
 
-// BeginFeed makes the shard with this number report its changes to f, if it does not yet. wrap returns handlers that do so
-// for commands; they replace the shard's own, so that commands cost nothing more without a feed.
+// BeginFeed makes the shard report its changes to f under the given shard number, unless it already does. wrap returns
+// handlers that report each command. They replace the shard's own handlers, so that commands have no extra cost while
+// there is no feed.
 func (e *Engine) BeginFeed(f *feed.Feed, number int, wrap func([]Handler) []Handler) {
 	if e.feed == nil {
 		e.feedState = feedState{f.Shard(number, e.KS), e.handlers}
@@ -25,7 +26,7 @@ func (e *Engine) BeginFeed(f *feed.Feed, number int, wrap func([]Handler) []Hand
 	}
 }
 
-// EndFeed ends what BeginFeed has begun.
+// EndFeed undoes BeginFeed.
 func (e *Engine) EndFeed() {
 	if e.feed != nil {
 		e.feed.Close()
@@ -33,9 +34,9 @@ func (e *Engine) EndFeed() {
 	}
 }
 
-var errReplaced = errors.New("a shard has moved, or its data was replaced")
+var errReplaced = errors.New("a shard moved or its data was replaced")
 
-// breakFeed is called when the shard's data is replaced, or goes to another node.
+// breakFeed breaks the feed when the shard's data is replaced or moves to another node.
 func (e *Engine) breakFeed() {
 	if e.feed != nil {
 		e.feed.Break(errReplaced)
@@ -43,10 +44,11 @@ func (e *Engine) breakFeed() {
 	}
 }
 
-// inFeed returns the feed's identity of the branch's saga.
+// feedID returns the ID by which the feed knows the branch's saga.
 func (b *branch) feedID() feed.Saga { return feed.Saga{ID: uint64(b.saga), Attempt: b.attempt} }
 
-// Reach calls Walk.Reached of the walk that waits for this moment, and returns its result; false: there is no such walk.
+// ReachSnapshotPoint calls OnSnapshotPoint of the scan with the given SnapshotID and returns its result. It returns
+// false if there is no such scan.
 func (e *Engine) ReachSnapshotPoint(snapshotID string) bool {
 	i := slices.IndexFunc(e.scans, func(w *SnapshotScan) bool { return w.SnapshotID == snapshotID })
 	return i >= 0 && e.scans[i].OnSnapshotPoint()

@@ -11,40 +11,39 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Errors of imports. After ErrGap and ErrOtherMove the import can go on, after any other error it
-// cannot.
+// Errors returned by imports. An import can continue after ErrGap or ErrOtherMove, but not after any other error.
 var (
-	ErrGap       = errors.New("engine: a chunk is missing before this one")
-	ErrOtherMove = errors.New("engine: a chunk of another move")
+	ErrGap       = errors.New("engine: an earlier chunk is missing")
+	ErrOtherMove = errors.New("engine: chunk belongs to another move")
 	errChunk     = errors.New("engine: malformed chunk")
-	errPartial   = errors.New("engine: the import has not come to its end")
+	errPartial   = errors.New("engine: import is incomplete")
 )
 
-// maxTime bounds the time in a chunk, in Unix milliseconds: the year 9999. A wrong one could not be
-// corrected, as a shard's time never goes back.
+// maxTime is the latest time accepted in a chunk, in Unix milliseconds: the end of the year 9999. A bogus time could
+// never be corrected, because a shard's time does not go backward.
 const maxTime = 253402300800000
 
-// maxBegun bounds the bytes of operations that span several chunks. It is more than one element has.
+// maxPartialBytes limits the size of operations that span several chunks. It exceeds the size of any single element.
 const maxPartialBytes = 1 << 30
 
 type importState struct {
 	move     uint64
-	seq      uint64 // of the next chunk
+	seq      uint64 // sequence number of the next chunk
 	bytes    int64
 	makers   *keyspace.Makers
 	ks       *keyspace.Keyspace // nil before the first chunk
 	data     *keyspace.Import
-	partial  []byte // operations that go on in the next chunk
+	partial  []byte // operations that continue in the next chunk
 	state    [4]uint64
 	complete bool
 	err      error
 }
 
-// BeginImport prepares a closed shard for the data of a move. It drops the shard's old data, and an
-// import under way.
+// BeginImport prepares a closed shard to receive the data of a move. It drops the shard's old data and aborts any
+// import in progress.
 func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 	if !e.closed {
-		panic("engine: an import into an open shard")
+		panic("engine: cannot import into an open shard")
 	}
 	e.AbortImport()
 	e.imports = &importState{move: move, makers: makers}
@@ -57,8 +56,7 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 	}
 }
 
-// ImportChunk takes a chunk, which comes from the network and may be malformed. It ignores a chunk
-// that it has taken before.
+// ImportChunk applies a chunk, which comes from the network and may be malformed. Duplicate chunks are ignored.
 func (e *Engine) ImportChunk(chunk []byte) error {
 	m := e.imports
 	if m == nil || len(chunk) < chunkHeaderSize {
@@ -125,7 +123,7 @@ func (e *Engine) importParams(m *importState, body []byte) error {
 	}
 	first, count := int(binary.LittleEndian.Uint16(body)), int(binary.LittleEndian.Uint16(body[2:]))
 	if f, c, _ := e.KS.Params(); first != f || count != c {
-		return fmt.Errorf("%w: %d slots from %d on are not this shard's", errChunk, count, first)
+		return fmt.Errorf("%w: the %d slots starting at %d do not match this shard", errChunk, count, first)
 	}
 	m.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
 	m.data = keyspace.NewImport(m.ks, m.makers)
@@ -141,7 +139,7 @@ func (m *importState) finish(body []byte) error {
 	}
 	for i := range m.state {
 		m.state[i] = binary.LittleEndian.Uint64(body[8*i:])
-		if i > 0 && m.state[i] > math.MaxInt64 { // the others are counters, which go on from here
+		if i > 0 && m.state[i] > math.MaxInt64 { // all values after the seed are counters that will keep growing
 			return errChunk
 		}
 	}
@@ -150,10 +148,10 @@ func (m *importState) finish(body []byte) error {
 	return nil
 }
 
-// ImportComplete tells whether the last chunk has been taken.
+// ImportComplete reports whether the last chunk has been applied.
 func (e *Engine) ImportComplete() bool { return e.imports != nil && e.imports.complete }
 
-// ImportProgress tells how far the import has come, without Left, which only the source knows.
+// ImportProgress returns the progress of the current import. Remaining is not set, because only the source knows it.
 func (e *Engine) ImportProgress() Progress {
 	m := e.imports
 	if m == nil || m.data == nil {
@@ -162,8 +160,8 @@ func (e *Engine) ImportProgress() Progress {
 	return Progress{Keys: m.data.Keys(), Bytes: m.bytes}
 }
 
-// EndImport makes the imported data the shard's. now is in Unix milliseconds. The shard is still
-// closed: see Open.
+// EndImport installs the imported data as the shard's keyspace. now is in Unix milliseconds. The shard stays closed
+// until Open is called.
 func (e *Engine) EndImport(now int64) error {
 	m := e.imports
 	if m == nil || !m.complete {
@@ -183,7 +181,7 @@ func (e *Engine) EndImport(now int64) error {
 	return nil
 }
 
-// AbortImport ends an import, if there is one, and drops its data.
+// AbortImport cancels the import, if there is one, and drops its data.
 func (e *Engine) AbortImport() {
 	if m := e.imports; m != nil && m.ks != nil {
 		e.discard(m.ks)

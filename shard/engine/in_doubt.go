@@ -6,18 +6,18 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// A saga is in doubt here if it is prepared, and only a node that is down, or cut off, knows whether it has committed. Its keys
-// stay locked until that is back, which may take long. So nobody waits for them: commands are refused, and fail in
-// good time, and other sagas are told.
+// A saga is in doubt if it is prepared and only a node that is down or partitioned knows whether it committed. Its keys
+// stay locked until that node returns, which may take a long time, so nothing waits for them: commands are rejected so
+// that they fail promptly, and other sagas are notified.
 
-// beginDoubt marks a branch, and sends those away who wait for its keys.
+// markInDoubt marks a branch as in doubt and rejects the commands and sagas that are waiting for its keys.
 func (e *Engine) markInDoubt(b *branch) {
 	if b.inDoubt {
 		return
 	}
 	b.inDoubt = true
 	e.branches.inDoubt++
-	e.RejectWaiters() // those who wait for others come again
+	e.RejectWaiters() // commands that were waiting for other sagas will be retried
 	for _, id := range e.sagaIDs() {
 		if other := e.branches.live.Get(id); other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), e.branches.lockedInDoubt(&e.locks)) {
 			t := other.waitingTask
@@ -27,7 +27,7 @@ func (e *Engine) markInDoubt(b *branch) {
 	}
 }
 
-// doubtful returns a function that tells whether a saga in doubt has locked a key.
+// lockedInDoubt returns a function that reports whether a key is locked by a saga in doubt.
 func (s *branches) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
 	return func(key locks.Key) bool {
 		if s.inDoubt == 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Nobody waits for the keys of a saga in doubt; those of others are as they were.
+// TestInDoubt verifies that nothing waits for the keys of a saga in doubt, and that other keys are unaffected.
 func TestInDoubt(t *testing.T) {
 	for _, commits := range []bool{true, false} {
 		p := newTestShard(t)
@@ -17,7 +17,7 @@ func TestInDoubt(t *testing.T) {
 		waits := p.send(0, "GET a")
 		p.do(&engine.Task{Kind: engine.TaskInDoubt, Saga: 7, Attempt: 1, Now: p.Now}, "9 doubtful")
 		if *waits != "refused" {
-			t.Errorf("who has waited is answered %q", *waits)
+			t.Errorf("the waiting command returned %q", *waits)
 		}
 		p.expectReply(0, "GET a", "refused")
 		p.expectReply(0, "GET c", "$-1")

@@ -7,36 +7,36 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Tally counts the keys of all shards of a node, so that DBSIZE need not ask each shard. A shard
-// marks the tally before the number of its keys changes, and updates the count at the end of its
-// command, or of its part in a saga. A reader that finds no mark sees all of every command,
-// transaction and saga, or nothing of it.
+// KeyCounter counts the keys in all shards of a node, so that DBSIZE does not have to query each shard. A shard marks
+// the counter as dirty before its number of keys changes, and updates the count at the end of the command or of its
+// part in a saga. A reader that finds no dirty mark therefore sees each command, transaction and saga either completely
+// or not at all.
 type KeyCounter struct {
 	stripes [keyCounterStripes]keyCounterStripe
-	open    atomic.Int64 // shards that are open on this node
+	open    atomic.Int64 // number of shards that are open on this node
 }
 
 const (
-	// tallyParts is how many parts there are, so that event loops that create keys rarely
-	// contend.
+	// keyCounterStripes is the number of stripes, which keep event loops that create keys from contending with each
+	// other.
 	keyCounterStripes = 16
-	// tallyMarks are the bits of tallyPart.state that count marks, at most one a shard. The bits
-	// above count changes.
+	// dirtyMask selects the bits of keyCounterStripe.state that count dirty marks, of which each shard has at most one.
+	// The higher bits count changes.
 	dirtyMask = 1<<16 - 1
-	// tallyLooks is how often Keys tries to find no mark. A mark usually lasts less than a
-	// microsecond.
+	// maxReadAttempts is how many times a reader tries to find the counter clean. A dirty mark usually lasts less than
+	// a microsecond.
 	maxReadAttempts = 8
 )
 
-// tallyPart has the counts of some shards, on its own cache lines.
+// keyCounterStripe holds the counts of a subset of the shards, on cache lines of its own.
 type keyCounterStripe struct {
 	state atomic.Uint64
 	keys  [keyspace.Databases]atomic.Int64
 	_     [56]byte
 }
 
-// Keys returns how many keys a database has. ok is false if marks prevent that, or if this node does
-// not have that many open shards.
+// Keys returns the number of keys in a database. ok is false if the counter stays dirty, or if the number of open
+// shards on this node differs from shards.
 func (t *KeyCounter) Keys(db, shards int) (n int64, ok bool) {
 	if t == nil {
 		return 0, false
@@ -49,14 +49,14 @@ func (t *KeyCounter) Keys(db, shards int) (n int64, ok bool) {
 	return 0, false
 }
 
-// TallyView is a tally at one moment.
+// KeyCounts is a consistent snapshot of a KeyCounter.
 type KeyCounts struct {
 	Keys    [keyspace.Databases]int64
-	Open    int64  // shards that are open on this node
-	Changes uint64 // grows whenever a number may have changed
+	Open    int64  // number of shards that are open on this node
+	Changes uint64 // increases whenever a count may have changed
 }
 
-// View reads the tally. ok is false if marks prevent that.
+// Snapshot returns the counts of all databases. ok is false if the counter stays dirty.
 func (t *KeyCounter) Snapshot() (v KeyCounts, ok bool) {
 	if t == nil {
 		return v, false
@@ -92,8 +92,8 @@ func (t *KeyCounter) trySnapshot() (v KeyCounts, ok bool) {
 	return v, changes() == v.Changes
 }
 
-// look adds up the parts. It reads their states before and after: if none has changed the sum is of
-// one moment.
+// trySum adds up the stripes for one database. It reads their states before and after; if none has changed, the sum is
+// consistent.
 func (t *KeyCounter) trySum(db int) (n int64, ok bool) {
 	var seen [keyCounterStripes]uint64
 	for i := range t.stripes {
@@ -111,23 +111,23 @@ func (t *KeyCounter) trySum(db int) (n int64, ok bool) {
 	return n, true
 }
 
-// tallied is what a shard has added to the node's tally.
+// shardKeyCounts is a shard's contribution to the node's KeyCounter.
 type shardKeyCounts struct {
-	stripe  *keyCounterStripe // nil: there is no tally
+	stripe  *keyCounterStripe // nil if there is no KeyCounter
 	counter *KeyCounter
 	dirty   bool
 	open    bool
 	keys    [keyspace.Databases]int64
 }
 
-// Join adds a shard to the tally, which must be open and empty.
+// Register adds a shard to the counter. The shard must be open and empty.
 func (t *KeyCounter) Register(shard int, e *Engine) {
 	e.keyCounts = shardKeyCounts{stripe: &t.stripes[shard%keyCounterStripes], counter: t, open: true}
 	t.open.Add(1)
 	e.KS.DirtyCounts, e.KS.BeforeCountChange = 0, e.markCountsDirty
 }
 
-// mark tells readers of the tally that the shard's counts may be about to change.
+// markCountsDirty signals to readers of the KeyCounter that the shard's counts may be about to change.
 func (e *Engine) markCountsDirty() {
 	if t := &e.keyCounts; t.stripe != nil && !t.dirty {
 		t.dirty = true
@@ -135,8 +135,9 @@ func (e *Engine) markCountsDirty() {
 	}
 }
 
-// Settle updates the node's log and the tally. The owner of the shard's mailbox calls it after its
-// last command, before it releases the mailbox. While sagas that may write hold locks here the mark stays.
+// Flush appends pending changes to the node's log, delivers invalidations, and updates the node's memory accounting and
+// KeyCounter. The holder of the mailbox lock must call it after its last command and before it unlocks. The counts stay
+// dirty for as long as sagas that may write hold locks on the shard.
 func (e *Engine) Flush() {
 	e.appendLog()
 	if e.limited {
@@ -150,7 +151,7 @@ func (e *Engine) Flush() {
 	}
 }
 
-// onlyRead tells whether all sagas that have a part here only read.
+// hasOnlyReaders reports whether all active sagas are read-only and the shard is not being sealed.
 func (e *Engine) hasOnlyReaders() bool {
 	return e.branches.writers == 0 && !e.sealing
 }
@@ -178,5 +179,5 @@ func (e *Engine) publishKeyCounts() {
 		}
 	}
 	e.KS.DirtyCounts, t.dirty = 0, false
-	t.stripe.state.Add(dirtyMask) // one mark less, one change more
+	t.stripe.state.Add(dirtyMask) // removes one dirty mark and adds one change
 }

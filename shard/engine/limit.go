@@ -5,16 +5,17 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Allowance selects the limits under which a request or a round of saga steps runs.
+// LimitClass selects the limits under which a request or a round of saga steps runs.
 type LimitClass uint8
 
 const (
 	// Normal limits the reply to proto-max-reply-len.
 	Normal LimitClass = iota
-	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure,
-	// so it runs again only as far as it is cheap in memory and time. Ordinary commands never reach these limits.
+	// Probation is for a request that was in flight at a node that failed. The request may have caused that failure, so
+	// it is retried only if it needs little memory and time. Ordinary commands never reach these limits.
 	Probation
-	// Unlimited is for steps that copy each of their values once, because their replies cannot outgrow the data.
+	// Unlimited is for steps that copy each of their values once, whose replies therefore cannot be larger than the
+	// data.
 	Unlimited
 )
 
@@ -23,7 +24,8 @@ const (
 	// limit that is derived from maxmemory.
 	DefaultMaxReply = 256 << 20
 	MinAutoMaxReply = 64 << 20
-	// probationReply and probationElements are the limits of Probation: bytes of the reply, and Request.Most.
+	// probationReply and probationElements are the limits of Probation: the reply size in bytes, and
+	// Request.MaxElements.
 	probationReply    = 1 << 20
 	probationElements = 1 << 14
 )
@@ -41,7 +43,7 @@ func (c *Config) ReplyLimit(a LimitClass) int {
 	return c.MaxReply
 }
 
-// Refusal returns the error for a request that exceeds the allowance.
+// LimitError returns the error for a request that exceeds the limits of this class.
 func (a LimitClass) LimitError() reply.Error {
 	if a == Probation {
 		return reply.ErrNotRetried
@@ -67,7 +69,7 @@ func (e *Engine) runRead(r *Request) {
 	}
 }
 
-// runAlone runs a command that is not part of a saga.
+// runStandalone runs a command that is not part of a saga.
 func (e *Engine) runStandalone(r *Request) {
 	if r.Cmd.Flags&command.ReadOnly != 0 {
 		e.runRead(r)
@@ -93,10 +95,10 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 }
 
 const (
-	// uncheckedPadding is how many zero bytes a command may add to a string without a look at maxmemory.
+	// uncheckedPadding is the number of zero bytes that a command may add to a string without checking maxmemory.
 	uncheckedPadding = 4 << 10
-	// Padding may take the node over maxmemory by 1/overshootPart of it, or by minOvershoot bytes if that is more,
-	// because Redis lets the last write exceed the limit and evicts afterwards.
+	// Padding may take the node over maxmemory by 1/overshootDivisor of the limit, or by minOvershoot bytes if that is
+	// more, because Redis lets the last write exceed the limit and evicts afterwards.
 	overshootDivisor = 4
 	minOvershoot     = 16 << 20
 )

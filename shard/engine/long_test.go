@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A command that takes long while an event loop waits for it does nothing, but for telling so.
+// TestLongCommandsLeaveTheLoop verifies that a command that exceeds Request.MaxElements has no effect other than
+// reporting that it must wait.
 func TestLongCommandsLeaveTheLoop(t *testing.T) {
 	p := newTestShard(t)
 	elements := ""
@@ -45,14 +46,14 @@ func TestLongCommandsLeaveTheLoop(t *testing.T) {
 		}
 		r.Cmd, _ = p.Table.Resolve(r.Args)
 		if waits := p.Engine.Handle(r); waits != c.waits {
-			t.Errorf("%s leaves the loop: %v", c.line, waits)
+			t.Errorf("%s: Handle returned %v", c.line, waits)
 			continue
 		}
 		if now, _ := p.Engine.KS.Lookups(); c.waits && (len(r.Out.Buf) > 0 || p.Snapshot() != was || p.Engine.Commands != commands || now != hits) {
-			t.Errorf("%s has done something before it has left", c.line)
+			t.Errorf("%s had side effects before it was abandoned", c.line)
 		}
 		if r.MaxElements = 0; p.Engine.Handle(r) || len(r.Out.Buf) == 0 {
-			t.Errorf("%s waits where it may take long", c.line)
+			t.Errorf("%s did not run without an element limit", c.line)
 		}
 	}
 }

@@ -8,46 +8,46 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Memory counts the bytes of data on a node, which is what maxmemory limits. It is safe for concurrent use. The section
-// "Memory accounting" of ARCHITECTURE.md describes the model.
+// Memory counts the bytes of data on a node, which is what maxmemory limits. Data is the footprint of the shards that
+// the node serves and of its replicas of other nodes' shards. Memory is safe for concurrent use.
 //
 // While there is a limit, a shard reports its size at the end of every command. Without one it reports on every tick.
 type Memory struct {
-	limit       atomic.Int64 // maxmemory, 0: none
-	granularity atomic.Int64 // smaller changes of a shard are not told
-	// barren tells that no key can be evicted. A shard that has one again takes it back.
+	limit       atomic.Int64 // maxmemory, or 0 for no limit
+	granularity atomic.Int64 // shards do not report smaller changes
+	// nothingToEvict is set if no key can be evicted. A shard clears it as soon as it has an evictable key again.
 	nothingToEvict atomic.Bool
 	_              [64]byte
 
 	shards atomic.Int64 // bytes of the shards that this node serves
-	// Replicas is the bytes of this node's replicas of other nodes' shards.
+	// Replicas is the size in bytes of this node's replicas of other nodes' shards.
 	Replicas atomic.Int64
 	_        [64]byte
 
-	// Transit is the bytes of shards and replicas that are arriving, or are no longer needed. They do not count toward
-	// maxmemory, because the same keys are counted somewhere else.
+	// Transit is the size in bytes of shards and replicas that are arriving or are no longer needed. They do not count
+	// toward maxmemory, because the same keys are counted somewhere else.
 	Transit atomic.Int64
 	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
 	FreeingShards, FreeingReplicas atomic.Int64
 }
 
-// A shard's share in the node's memory may be off by 1/grainPart of the limit, or by leastGrain bytes.
+// A shard's reported size may be off by 1/granularityDivisor of the limit, or by minGranularity bytes if that is more.
 const (
 	granularityDivisor = 1 << 16
 	minGranularity     = 64
 )
 
-// SetLimit sets maxmemory in bytes, 0: there is none.
+// SetLimit sets maxmemory in bytes. Zero means no limit.
 func (m *Memory) SetLimit(limit int64) {
 	m.limit.Store(limit)
 	m.granularity.Store(max(limit/granularityDivisor, minGranularity))
 	m.nothingToEvict.Store(false)
 }
 
-// Limit returns what SetLimit has set.
+// Limit returns maxmemory in bytes, or 0 if there is no limit.
 func (m *Memory) Limit() int64 { return m.limit.Load() }
 
-// Limited tells whether there is a limit.
+// Limited reports whether maxmemory is set.
 func (m *Memory) Limited() bool { return m.limit.Load() > 0 }
 
 // Used returns the bytes that count toward maxmemory.
@@ -56,37 +56,39 @@ func (m *Memory) Used() int64 { return m.shards.Load() + m.Replicas.Load() }
 // Freeing reports whether Used includes deleted values whose memory has not been freed yet.
 func (m *Memory) Freeing() bool { return m.FreeingShards.Load() > 0 || m.FreeingReplicas.Load() > 0 }
 
-// Over tells whether the node has more in use than it may.
+// OverLimit reports whether the node's data exceeds maxmemory.
 func (m *Memory) OverLimit() bool {
 	limit := m.limit.Load()
 	return limit > 0 && m.Used() > limit
 }
 
-// Barren tells whether no key could be evicted when somebody looked last, and no shard has got one since.
+// NothingToEvict reports whether the last pass over all shards found no evictable key, and no shard has gained one
+// since.
 func (m *Memory) NothingToEvict() bool { return m.nothingToEvict.Load() }
 
-// Survey begins a look at all shards. If it finds a key that can be evicted, call Found.
+// SetNothingToEvict is called before a pass over all shards. If the pass finds an evictable key, the caller must call
+// SetEvictable.
 func (m *Memory) SetNothingToEvict() { m.nothingToEvict.Store(true) }
 
-// Found tells that there is a key to evict.
+// SetEvictable records that some key can be evicted.
 func (m *Memory) SetEvictable() { m.nothingToEvict.Store(false) }
 
-// weighed is what a shard has told Memory.
+// memoryAccount holds what a shard has reported to the node's Memory.
 type memoryAccount struct {
-	memory          *Memory // nil: nobody wants to know
-	limited         bool    // there is a limit
-	reportedBytes   int64   // its part of Memory.shards
-	reportedTransit int64   // its part of Memory.Transit
+	memory          *Memory // nil if the shard's memory is not accounted for
+	limited         bool    // maxmemory is set
+	reportedBytes   int64   // the shard's contribution to Memory.shards
+	reportedTransit int64   // the shard's contribution to Memory.Transit
 	// Freeing reports whether the shard is counted in Memory.FreeingShards.
 	Freeing atomic.Bool
-	// Evictable is how many keys may be evicted, as of the last Tick.
+	// Evictable is the number of keys that may be evicted, as of the last Tick.
 	Evictable atomic.Int64
 	// Utilization is data.Arena.Utilization in thousandths, as of the last Tick.
 	Utilization atomic.Int64
 }
 
-// transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data that
-// is being freed after a move, and whatever a closed shard has.
+// transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data
+// that is being freed after a move, and any data of a closed shard.
 func (e *Engine) transitBytes() (n int64) {
 	if e.closed {
 		n += e.KS.Arena.Footprint()
@@ -100,7 +102,7 @@ func (e *Engine) transitBytes() (n int64) {
 	return n
 }
 
-// publish updates what others may read of the shard.
+// publishStats updates the statistics that other goroutines may read.
 func (e *Engine) publishStats() {
 	e.Resident.Store(e.KS.Arena.ResidentFootprint())
 	e.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
@@ -122,12 +124,13 @@ func (e *Engine) publishStats() {
 	}
 }
 
-// Weights returns the bytes of the shard that count toward maxmemory, and the same with fragmentation.
+// MemoryUsage returns the bytes of the shard that count toward maxmemory, and its resident size, which includes
+// fragmentation.
 func (e *Engine) MemoryUsage() (used, resident int64) {
 	return e.KS.Arena.Footprint(), e.KS.Arena.ResidentFootprint()
 }
 
-// weigh tells the node's Memory what the shard takes, if that has changed by least bytes.
+// reportMemory reports the shard's size to the node's Memory if it has changed by at least minChange bytes.
 func (e *Engine) reportMemory(minChange int64) {
 	now, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
 	if e.closed {
@@ -149,7 +152,8 @@ func (e *Engine) reportMemory(minChange int64) {
 	}
 }
 
-// Sample offers the pool some random keys of the shard. It returns false if none can be evicted.
+// SampleForEviction offers a random sample of the shard's keys to pool. It returns false if none of the shard's keys
+// can be evicted.
 func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint64) bool {
 	if e.KS.Evictable(e.cfg.Policy) == 0 || e.closed || e.sealing {
 		return false
@@ -160,7 +164,8 @@ func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint
 	return true
 }
 
-// Evict removes a key to make room, unless a saga has locked it, or it has been used since it was offered.
+// Evict removes a candidate key to free memory and reports whether it did. It skips a key that a saga has locked or
+// that has been used since it was sampled.
 func (e *Engine) Evict(c *evict.Candidate) bool {
 	if e.closed || e.Locked(c.DB, c.Name) {
 		return false
@@ -181,7 +186,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 	return true
 }
 
-// Free frees some of what was deleted before, and tells whether there was any.
+// FreeDeleted frees a bounded part of the memory of deleted values, and reports whether there was any.
 func (e *Engine) FreeDeleted() bool {
 	if !e.KS.HasGarbage() {
 		return false

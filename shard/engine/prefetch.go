@@ -5,15 +5,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// A task reads some sixty cache lines of its shard besides its keys. On a node with many shards, each of which a saga
-// visits for one key, few of them are in the processor's cache. So who hands out tasks prefetches for several shards
-// together: first their engines, then what these point to, and so on.
+// Besides its keys, a task reads about sixty cache lines of its shard. On a node with many shards, each of which a saga
+// visits for a single key, few of those lines are in the CPU cache. The dispatcher of tasks therefore prefetches for
+// several shards together: first their engines, then what the engines point to, and so on.
 
-// Prefetch begins to load the engine's own fields. The caller need not own the shard.
+// PrefetchFields starts loading the engine's own fields. The caller does not need the shard's mailbox lock.
 func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.keyCounts.keys) }
 
-// PrefetchTask begins to load what the next task of a saga needs that is so many pointers away from the engine, from 1 to
-// 3. The caller owns the shard, and has prefetched what is nearer.
+// PrefetchTask starts loading the memory that a saga's next task needs, depth pointers away from the engine. depth
+// ranges from 1 to 3. The caller must hold the shard's mailbox lock and must already have prefetched the lower depths.
 func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	e.locks.Prefetch(uint64(saga), depth)
 	b := e.branches.live.Get(saga)

@@ -6,25 +6,26 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Recorder follows the data of a shard.
+// Recorder observes the data of a shard.
 type Recorder interface {
-	// Follow is called with the shard's data when that is replaced.
+	// Follow is called with the shard's keyspace, initially and whenever it is replaced.
 	Follow(ks *keyspace.Keyspace)
-	// Done is called at the end of a command, or of anything else that may have changed data.
+	// Done is called after every command, and after anything else that may have changed data.
 	Done()
 }
 
-// Events are keyspace events that are not published yet.
+// Events is a list of keyspace events that have not been published yet.
 type Events []pendingEvent
 
-// recording has those who follow the shard's changes.
+// recording holds the consumers of a shard's changes.
 type recording struct {
 	effects        Effects
-	recorder       Recorder                           // nil: nobody wants records
-	changes        *changelog.Shard                   // nil: the node has no log, or it is asleep
-	dormantLog     *changelog.Shard                   // changes as of WakeLog
-	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.Tell
-	events         Events                             // of the command that runs, or of changes that are not in the log yet
+	recorder       Recorder                           // optional
+	changes        *changelog.Shard                   // nil if the node has no log or the log is asleep
+	dormantLog     *changelog.Shard                   // becomes changes when WakeLog is called
+	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.OnNewOrMiss
+	// events of the running command, or of changes that have not been logged yet.
+	events Events
 	feedState
 }
 
@@ -36,8 +37,8 @@ func newRecording(o *Options) recording {
 	return r
 }
 
-// WakeLog makes the shard append to the node's log, which was asleep when the shard was made. The log has nothing of what
-// was there before, nor all changes of sagas under way.
+// WakeLog makes the shard start appending to the node's log, which was asleep when the shard was created. The log
+// contains neither the existing data nor the earlier changes of running sagas.
 func (e *Engine) WakeLog() {
 	if e.dormantLog != nil {
 		e.changes, e.dormantLog = e.dormantLog, nil
@@ -45,10 +46,10 @@ func (e *Engine) WakeLog() {
 	}
 }
 
-// Changelog returns the shard's part of the node's log, nil if there is none, or it is asleep.
+// Changelog returns the shard's part of the node's log, or nil if there is no log or it is asleep.
 func (r *recording) Changelog() *changelog.Shard { return r.changes }
 
-// attach makes ks the data that is recorded.
+// attach starts recording the changes of ks.
 func (r *recording) attach(ks *keyspace.Keyspace) {
 	if r.recorder != nil {
 		r.recorder.Follow(ks)
@@ -58,15 +59,15 @@ func (r *recording) attach(ks *keyspace.Keyspace) {
 	}
 }
 
-// done is called after a command outside of sagas. It makes the reply depend on its changes.
+// finishCommand logs the changes of a command that is not part of a saga, and makes its reply depend on them.
 func (r *recording) finishCommand(out *reply.Writer) {
 	if r.changes != nil || r.feed != nil || len(r.events) > 0 {
 		out.After = max(out.After, r.appendLog())
 	}
 }
 
-// appendLog appends the changes since the last call to the log, as one record, and then publishes
-// their events. It returns the record's position, 0 if nothing has changed.
+// appendLog appends the changes since the last call to the log as one record, and then publishes their events. It
+// returns the record's position, or 0 if nothing has changed.
 func (r *recording) appendLog() (at uint64) {
 	if r.changes != nil {
 		at = r.changes.AppendRecord()
@@ -82,8 +83,8 @@ func (r *recording) appendLog() (at uint64) {
 	return at
 }
 
-// TakeEvents removes the events that are not published yet, and appends them to list. The caller publishes them with
-// Tell once it is certain that their changes are not undone, and these are in the log.
+// DrainEvents moves the unpublished events to the end of list and returns the result. The caller passes it to
+// PublishEvents once the changes are in the log and can no longer be rolled back.
 func (r *recording) DrainEvents(list Events) Events {
 	if len(r.events) > 0 {
 		list = append(list, r.events...)
@@ -93,19 +94,19 @@ func (r *recording) DrainEvents(list Events) Events {
 	return list
 }
 
-// Tell publishes events.
+// PublishEvents publishes keyspace events through Effects.
 func (r *recording) PublishEvents(events Events) {
 	for _, n := range events {
 		r.effects.Notify(n.db, n.class, n.event, n.key)
 	}
 }
 
-// id returns the log's identity of the branch's saga.
+// logID returns the ID by which the log knows the branch's saga.
 func (b *branch) logID() changelog.Saga {
 	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, InheritedFrom: uint64(b.inheritedFrom)}
 }
 
-// beginSaga attributes the changes from now on to the saga that endSaga names.
+// beginSaga attributes subsequent changes to the branch that will be passed to endSaga.
 func (r *recording) beginSaga() {
 	if r.changes != nil {
 		r.changes.BeginSaga()
@@ -118,7 +119,7 @@ func (r *recording) endSaga(b *branch) {
 	}
 }
 
-// committed is called when a saga has committed.
+// commitBranch logs the changes of a committed saga and publishes its events.
 func (r *recording) commitBranch(b *branch) {
 	if r.changes != nil {
 		r.changes.Commit(&b.logged)
@@ -129,7 +130,7 @@ func (r *recording) commitBranch(b *branch) {
 	r.PublishEvents(b.events)
 }
 
-// undo undoes the changes of a saga by messages.
+// rollbackBranch undoes the changes of a message-based saga.
 func (r *recording) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 	r.beginSaga()
 	ks.Rollback(&b.journal)

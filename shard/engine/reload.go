@@ -5,8 +5,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Reload makes ks, which has the same keys, the data of an open shard. It does nothing, and returns false, while the
-// shard is elsewhere or being copied, or sagas have locks here.
+// Reload replaces the keyspace of an open shard with ks, which must contain the same keys. It does nothing and returns
+// false if the shard is closed, is being scanned, or has any saga locks.
 func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	if e.closed || len(e.scans) > 0 || e.locks.Len() > 0 {
 		return false
@@ -23,11 +23,12 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	return true
 }
 
-// Adopt makes ks the data of a closed shard, which an earlier process had, of this node or of another one whose log it has
-// copied: changelog.Kept or changelog.Taken. now is in Unix milliseconds. Unlike after a move, the time while there was no process counts.
+// Adopt installs ks as the keyspace of a closed shard. The data comes either from a previous incarnation of this node
+// (changelog.Retained) or from this node's replica of another node (changelog.Promoted). now is in Unix milliseconds.
+// Unlike after a move, the shard's time advances by the period in which no process served it.
 func (e *Engine) Adopt(ks *keyspace.Keyspace, from changelog.Origin, now int64) {
 	if !e.closed {
-		panic("engine: an open shard is to get other data")
+		panic("engine: cannot replace the data of an open shard")
 	}
 	ks.Advance(now)
 	e.retire(ks)

@@ -8,25 +8,26 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// Prepared is what a saga has on this shard that was prepared when the node's process ended.
+// Prepared is one shard's part of a saga that was prepared when the node's previous incarnation ended.
 type Prepared struct {
 	Saga          SagaID
 	Attempt       uint64
 	InheritedFrom topology.IncarnationID // see changelog.Saga
 	Locks         []locks.Key
-	// Operations are its changes, see keyspace.Import. The shard's data has none of them.
+	// Operations holds the saga's changes in the format of keyspace.Import. They have not been applied to the shard's
+	// data.
 	Operations []byte
 }
 
-// Restore brings the saga's branch back to its shard: from then on it is as if the process had not
-// ended. Call it before anybody uses the shard. After an error nobody may.
+// Restore recreates the saga's branch on its shard, with its locks and changes, as if the process had never ended. It
+// must be called before the shard is used. After an error the shard must not be used at all.
 func (p *Prepared) Restore(e *Engine, makers *keyspace.Makers) error {
 	e.markCountsDirty()
 	b := e.newBranch(p.Saga, p.Attempt, false)
 	b.inheritedFrom = p.InheritedFrom
 	for _, key := range p.Locks {
 		if !e.locks.Acquire(key, uint64(p.Saga)) {
-			return fmt.Errorf("engine: saga %d was prepared with %q of database %d, which another one has locked", p.Saga, key.Name, key.DB)
+			return fmt.Errorf("engine: prepared saga %d needs key %q in database %d, which another saga has locked", p.Saga, key.Name, key.DB)
 		}
 	}
 	e.beginSaga()

@@ -9,112 +9,110 @@ import (
 	"github.com/troupedb/troupe/shard/locks"
 )
 
-// SagaID is the identity of a saga and its age: the smaller, the older. It is
-// never 0, and a saga that runs again keeps it.
+// SagaID identifies a saga and encodes its age: a smaller ID is older. It is never 0, and a saga keeps its ID when it
+// is retried.
 type SagaID uint64
 
-// Order is a message to a saga's participant at a node. It comes from the coordinator or, if that
-// cannot be reached, from another participant. Orders may be lost, doubled and reordered. The
-// coordinator repeats an order until it is answered. An order and its contents are valid during the
-// call that takes it.
+// SagaRequest is a message to a saga's participant on a node. It comes from the coordinator or, if the coordinator is
+// unreachable, from another participant. Requests may be lost, duplicated or reordered, and the coordinator resends
+// each one until it gets a response. A request and its contents are valid only during the call that receives it.
 type SagaRequest struct {
 	Kind RequestKind
 	Saga SagaID
-	// Attempt is the number of the saga's run. It grows with every run of any saga that the
-	// coordinator's process begins.
+	// Attempt numbers this run of the saga. It increases with every run of any saga that the coordinator's process
+	// starts.
 	Attempt uint64
-	// Era is the coordinator's, see coordinator/participant.
+	// Era is the coordinator's current era; see package participant.
 	Era uint32
-	// Now is the time by this node's clock, in Unix milliseconds. It is not sent to other nodes.
+	// Now is this node's clock in Unix milliseconds. It is not sent to other nodes.
 	Now int64
 
-	// Of OrderRun.
-	Round uint32 // counts the attempt's OrderRun to this participant, from 1 on
-	Proto uint8  // protocol version of the replies
-	// Shares tells that all orders of the saga only read keys, so that they can share locks.
+	// Fields of RequestRun.
+	Round uint32 // numbers the attempt's RequestRun messages to this participant, starting at 1
+	Proto uint8  // RESP version of the replies
+	// ReadOnly means that all requests of the saga only read keys, so that it can use shared locks.
 	ReadOnly       bool
-	DiscardReplies bool   // the replies are not needed
-	Work           []Work // on different shards
-	// Allowance selects the limit on the replies.
+	DiscardReplies bool   // the coordinator does not need the replies
+	Work           []Work // one entry per shard
+	// Limits selects the limit on the replies.
 	Limits LimitClass
-	// Prepare, if not empty, asks the participant to prepare: after the round it must neither commit
-	// nor abort before it knows the decision. It has the processes of all participants.
+	// Participants, if not empty, lists the incarnations of all participants and asks this one to prepare: after the
+	// round, it must neither commit nor abort until it learns the decision.
 	Participants []topology.IncarnationID
 
 	EndOptions
-	// From, of OrderAsk, OrderYes and OrderNo, is the participant that asks or answers.
+	// From is the participant that sends a RequestQueryVote, RequestVoteYes or RequestVoteNo.
 	From topology.IncarnationID
-	// To is the process for which the participant has promised, if its node has taken it over; 0: the node's own.
+	// To is the incarnation that originally prepared the saga, if the receiving node took over from it in a failover.
+	// Zero addresses the node's own participant.
 	To topology.IncarnationID
 }
 
-// Ending tells how an OrderCommit or OrderAbort ends a saga.
+// EndOptions holds the options of RequestCommit and RequestAbort.
 type EndOptions struct {
-	// Quiet, of OrderCommit and OrderAbort, asks for no answer: the saga has only read, or its
-	// coordinator has ended.
+	// NoResponse asks the participant not to respond, because the saga only read or its coordinator has finished.
 	NoResponse bool
-	// Keep, of OrderCommit, tells that a participant is out of reach, which will ask the others for
-	// the outcome. They remember it until the order comes again without Keep.
+	// RetainOutcome, in a RequestCommit, means that some participant is unreachable and will later query the others for
+	// the outcome. They must remember it until the request is repeated without RetainOutcome.
 	RetainOutcome bool
-	// Again, of OrderAbort, tells that the saga will run again.
+	// WillRetry, in a RequestAbort, means that the saga will run again.
 	WillRetry bool
 }
 
-// OrderKind tells what an Order asks for.
+// RequestKind is the type of a SagaRequest.
 type RequestKind uint8
 
 const (
-	// OrderRun asks for locks and then for steps. Answer: AnswerRan, AnswerFailed, AnswerElsewhere or
-	// AnswerDoubt.
+	// RequestRun acquires locks and then runs steps. The response is ResponseRan, ResponseFailed, ResponseWrongNode,
+	// ResponseInDoubt or ResponseTooLarge.
 	RequestRun RequestKind = iota
-	// OrderCommit makes the changes final. Answer: AnswerCommitted.
+	// RequestCommit makes the changes final. The response is ResponseCommitted.
 	RequestCommit
-	// OrderAbort undoes the changes. Answer: AnswerAborted, or AnswerCommitted if the
-	// participants have committed by themselves.
+	// RequestAbort rolls back the changes. The response is ResponseAborted, or ResponseCommitted if the participants
+	// have already committed on their own.
 	RequestAbort
-	// OrderResolve tells that the coordinator has failed: the participants are to decide among
-	// themselves how the saga ends.
+	// RequestResolve reports that the coordinator has failed, so the participants must decide the outcome among
+	// themselves.
 	RequestResolve
-	// OrderAsk comes from a prepared participant, and asks whether this one is prepared too.
+	// RequestQueryVote is sent by a prepared participant to ask whether the receiver is prepared too.
 	RequestQueryVote
-	// OrderYes and OrderNo answer OrderAsk, or OrderCommit if the saga has committed already. After a
-	// No the attempt will never commit.
+	// RequestVoteYes and RequestVoteNo answer RequestQueryVote. If the saga has already committed, the answer is
+	// RequestCommit instead. After RequestVoteNo, the attempt can never commit.
 	RequestVoteYes
 	RequestVoteNo
-	// OrderDecline unlocks the key of Work's only lock, which was offered to a blocked call.
+	// RequestDecline releases a key that was offered to a blocked call. The key is the only lock in Work.
 	RequestDecline
 )
 
-// Work is the part of an order for one shard.
+// Work is the part of a SagaRequest that is addressed to one shard.
 type Work struct {
 	Shard int
-	// Epoch is the shard's epoch as the coordinator knows it. Under another one the shard does
-	// nothing.
+	// Epoch is the shard's epoch as known to the coordinator. The shard does nothing if its own epoch differs.
 	Epoch uint64
-	Locks []Lock // besides those of the keys in Steps
+	Locks []Lock // in addition to the keys in Steps
 	Steps []SagaStep
 }
 
-// Lock is a key for a saga to lock. Serve tells that the key was handed to a waiter: when the saga
-// ends, the key's other waiters are to be served.
+// Lock is a key that a saga must lock. Serve means that the key was handed to a blocked client, so the key's other
+// waiters must be served when the saga ends.
 type Lock struct {
 	locks.Key
 	Serve bool
 }
 
-// SagaStep is one engine command of a saga. On the wire, Cmd is the command's number.
+// SagaStep is one engine command of a saga. On the wire, Cmd is encoded as the command's number.
 type SagaStep struct {
 	Cmd  *command.Info
 	DB   int
-	Key  int // position of the key in Args, 0: the whole shard
+	Key  int // position of the key in Args, or 0 for the whole shard
 	Args [][]byte
-	// Each, if not nil, has the keys on which Cmd runs, see StepEach.
+	// Each, if not nil, lists the keys on which Cmd runs; see Engine.StepEach.
 	Each argbuf.Packed
-	// Wait, if not nil, is added to the key's queue, at Position if that is not 0, and Cmd does not
-	// run. The gateway has the same Waiter.
+	// Wait, if not nil, is added to the key's wait queue instead of running Cmd. It is inserted at Position unless that
+	// is 0. The gateway holds the same Waiter.
 	Wait     *Waiter
 	Position uint64
-	Client   Client // who sends the command, if that matters
+	Client   Client // see Request.Client
 	Expect   Expectation
 }
 
@@ -135,7 +133,7 @@ func (e Expectation) MetBy(reply []byte) bool {
 	return e == ExpectAny || e == ExpectationOf(reply)
 }
 
-// ExpectationOf returns the expectation that a step succeeds or fails as it did when it gave this reply.
+// ExpectationOf returns ExpectError if reply is an error, and ExpectSuccess otherwise.
 func ExpectationOf(reply []byte) Expectation {
 	if len(reply) > 0 && reply[0] == '-' {
 		return ExpectError
@@ -143,7 +141,7 @@ func ExpectationOf(reply []byte) Expectation {
 	return ExpectSuccess
 }
 
-// own returns a copy that shares no memory with w but strings and waiters.
+// clone returns a copy that shares no memory with w, except for strings and waiters.
 func (w *Work) clone() Work {
 	clone := *w
 	clone.Locks, clone.Steps = slices.Clone(w.Locks), slices.Clone(w.Steps)
@@ -153,82 +151,85 @@ func (w *Work) clone() Work {
 	return clone
 }
 
-// Answer is a message to the coordinator of a saga. It is valid during the call that takes it.
+// SagaResponse is a message to a saga's coordinator. It is valid only during the call that receives it.
 type SagaResponse struct {
 	Kind    ResponseKind
 	Saga    SagaID
 	Attempt uint64
-	From    topology.IncarnationID // the participant's
+	From    topology.IncarnationID // the responding participant
 
-	// Kept, of AnswerCommitted: the participant remembers the outcome until it is told that the saga has ended everywhere.
+	// OutcomeRetained, in a ResponseCommitted, means that the participant remembers the outcome until it is notified
+	// that the saga has ended everywhere.
 	OutcomeRetained bool
 
-	// Of AnswerRan.
+	// Fields of ResponseRan.
 	Round uint32
-	Wrote bool   // the saga has changed something there
-	Out   []byte // the replies of the steps, work by work
-	Ends  []int  // where each ends in Out
-	Errs  uint64 // error replies in Out
+	Wrote bool   // the saga has changed data at this participant
+	Out   []byte // the replies of the steps, in the order of Work
+	Ends  []int  // end offset of each reply in Out
+	Errs  uint64 // number of error replies in Out
 
-	// Of AnswerHanded: the key that was locked for a waiter, the waiter's position in its queue,
-	// and the key's shard.
+	// Fields of ResponseKeyOffered: the key that was locked for a waiter, its shard, and the waiter's position in the
+	// key's queue.
 	Shard    int
 	DB       int
 	Key      []byte
 	Position uint64
 }
 
-// Own returns a copy that shares no memory with a.
+// Clone returns a copy that shares no memory with a.
 func (a *SagaResponse) Clone() *SagaResponse {
 	clone := *a
 	clone.Out, clone.Ends, clone.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)
 	return &clone
 }
 
-// AnswerKind tells what an Answer says.
+// ResponseKind is the type of a SagaResponse.
 type ResponseKind uint8
 
 const (
-	// AnswerRan: the locks are there and the steps have run.
+	// ResponseRan means that the locks were acquired and the steps have run.
 	ResponseRan ResponseKind = iota
-	// AnswerFailed: a step has panicked, or has not met its Expectation. The saga must abort.
+	// ResponseFailed means that a step panicked or did not meet its Expectation. The saga must abort.
 	ResponseFailed
-	// AnswerElsewhere: a shard is not on that node, or not under the order's epoch, or has lost the
+	// ResponseWrongNode means that a shard is not on that node, has a different epoch than the request, or has lost the
 	// saga's locks. The saga must abort.
 	ResponseWrongNode
-	// AnswerCommitted: the changes are final.
+	// ResponseCommitted means that the changes are final.
 	ResponseCommitted
-	// AnswerAborted: the attempt is undone, and none of its orders will be carried out.
+	// ResponseAborted means that the attempt has been rolled back and that none of its requests will be executed.
 	ResponseAborted
-	// AnswerWound: an older saga waits for a lock of this one. This one must abort and run again if it
-	// waits for a lock itself.
+	// ResponseWound means that an older saga is waiting for one of this saga's locks. This saga must abort and retry if
+	// it is itself waiting for a lock.
 	ResponseWound
-	// AnswerWaits: the participant waits for locks that others have.
+	// ResponseWaiting means that the participant is waiting for locks that other sagas hold.
 	ResponseWaiting
-	// AnswerHanded: a key is locked for a waiter of the saga, which is on another node.
+	// ResponseKeyOffered means that a key has been locked for the saga's waiter, which is on another node.
 	ResponseKeyOffered
-	// AnswerDoubt: another saga has locked a key, and its outcome is only known once a node is back that is down.
-	// This one must abort.
+	// ResponseInDoubt means that a key is locked by another saga whose outcome will not be known until a failed node
+	// returns. This saga must abort.
 	ResponseInDoubt
-	// AnswerTooLarge means that the steps exceeded the order's allowance. The saga must abort.
+	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
 	ResponseTooLarge
 
-	// Not from a participant, but from the coordinator's own node, which did not send the order:
+	// The remaining kinds do not come from a participant. The coordinator's own node produces them when it could not
+	// send the request.
 
-	// AnswerLost: the participant's process is gone.
+	// ResponseLost means that the participant's incarnation no longer exists.
 	ResponseLost
-	// AnswerDown: its node is down. It may come back with its data.
+	// ResponseDown means that the participant's node is down. It may return with its data.
 	ResponseDown
-	// AnswerUnreachable: its node does not answer now.
+	// ResponseUnreachable means that the participant's node is not responding at the moment.
 	ResponseUnreachable
-	// AnswerCut: there has been no way to its node for seconds. That is not down: it goes on, and others may reach it.
+	// ResponsePartitioned means that there has been no connection to the participant's node for several seconds. That
+	// node is not down: it is still running, and other nodes may be able to reach it.
 	ResponsePartitioned
-	// AnswerUnsent: there may be a way with the next tick.
+	// ResponseUnsent means that there is no connection yet, but that there may be one at the next tick.
 	ResponseUnsent
 )
 
-// Coordinators takes answers of shards that are not the result of a task. Answer is called while the
-// shard runs, and must not block or call back.
+// Coordinators receives the responses of shards that are not the result of a task. Respond is called while the shard is
+// running, and must not block or call back into it.
 type Coordinators interface {
 	Respond(a *SagaResponse)
 }

@@ -7,18 +7,18 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// Slice tells a command that reads much to reply with a part only. Who asks for all parts, one after the other, has the whole
-// reply. A command that does not look at it replies with all at once. Nil: the whole reply is wanted.
+// Slice asks a command with a large reply for only a part of it. Requesting all parts in order yields the whole reply.
+// A command that ignores the Slice returns its whole reply at once. A nil *Slice requests the whole reply.
 type Slice struct {
-	From        uint64 // where the part begins, 0: with the reply
-	MaxElements int    // about how many elements it has
-	Next        uint64 // where the next part begins, 0: there is none
+	From        uint64 // cursor at which the part starts; 0 for the first part
+	MaxElements int    // approximate number of elements in the part
+	Next        uint64 // cursor of the next part; 0 if there is none
 }
 
-// Begins tells whether the part has the head of the reply.
+// IsFirst reports whether this is the first part, which includes the reply's header.
 func (s *Slice) IsFirst() bool { return s == nil || s.From == 0 }
 
-// Window returns which of n elements, that have places, are in the part.
+// Window returns the range of n indexed elements that falls into the part, and sets Next if more follow.
 func (s *Slice) Window(n int) (first, count int) {
 	if s == nil {
 		return 0, n
@@ -30,8 +30,8 @@ func (s *Slice) Window(n int) (first, count int) {
 	return first, count
 }
 
-// ReadSlice is the name of the step that runs a command for a part of its reply: ~readslice <key> <from> <most> <command> <key> …
-// Before the part the answer has SliceHead bytes: Slice.Next, little endian.
+// ReadSlice is the name of the step that runs a command for one part of its reply: ~readslice <key> <from> <max>
+// <command> <key> … The part is preceded by SliceHeaderSize bytes that hold Slice.Next in little-endian order.
 const (
 	ReadSlice       = "~readslice"
 	SliceHeaderSize = 8
@@ -42,14 +42,14 @@ var readSliceSpec = command.Spec{
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 }
 
-// ReadSliceOf returns the command ReadSlice for a table's handlers, which it finds by the names of their commands.
+// NewReadSliceCommand returns the ReadSlice command, which dispatches to the given commands by name.
 func NewReadSliceCommand(commands []Command) Command {
 	byName := make(map[string]Handler, len(commands))
 	for _, c := range commands {
 		byName[c.Spec.Name] = c.Run
 	}
 	return Command{Spec: &readSliceSpec, Run: func(c *Ctx) {
-		from, _ := num.ParseInt(c.Args[2]) // both are a program's
+		from, _ := num.ParseInt(c.Args[2]) // both numbers come from a saga program and are valid
 		maxElements, _ := num.ParseInt(c.Args[3])
 		run, start := byName[string(c.Args[4])], len(c.Out.Buf)
 		c.Args, c.Slice = c.Args[4:], &Slice{From: uint64(from), MaxElements: int(maxElements)}

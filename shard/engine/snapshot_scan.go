@@ -6,50 +6,54 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Walk copies a shard's data while it serves, see keyspace.Walk. The owner of the shard's mailbox uses it.
+// SnapshotScan copies a shard's data while the shard keeps serving; see keyspace.SnapshotScan. Only the holder of the
+// shard's mailbox lock may use it.
 type SnapshotScan struct {
 	*keyspace.SnapshotScan
-	// Moment, if not empty, names the snapshot of all shards that the walk is for. Reached is called at that moment, see Reach.
+	// SnapshotID, if not empty, names the cluster-wide snapshot to which the scan belongs. OnSnapshotPoint is called at
+	// that snapshot's point in time; see Engine.ReachSnapshotPoint.
 	SnapshotID      string
 	OnSnapshotPoint func() (exact bool)
 
 	e  *Engine
 	ks *keyspace.Keyspace
-	// early are the sagas that had changed something when the walk had passed all keys. It may have passed keys
-	// that they had deleted, so the copy cannot be exact before they have ended.
+	// earlyWriters lists the sagas that had uncommitted changes when the scan reached the last key. The scan may have
+	// missed keys that they had deleted, so the snapshot cannot be consistent until they have ended.
 	earlyWriters []attempt
-	generation   uint64 // for which early was noted
+	generation   uint64 // the Generation for which earlyWriters was computed
 	scratch      []attempt
 }
 
-// attempt is an attempt of a saga.
+// attempt identifies one attempt of a saga.
 type attempt struct {
 	saga   SagaID
 	number uint64
 }
 
-// NewWalk begins a walk over the shard's data. End must follow.
+// NewSnapshotScan starts a scan of the shard's data. The caller must call End.
 func NewSnapshotScan(e *Engine) *SnapshotScan {
 	w := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.hasUncommittedChanges), e: e, ks: e.KS}
 	e.scans = append(e.scans, w)
 	return w
 }
 
-// End ends the walk.
+// End stops the scan and unregisters it from the engine.
 func (w *SnapshotScan) End() {
 	w.Close()
 	w.e.scans = slices.DeleteFunc(w.e.scans, func(o *SnapshotScan) bool { return o == w })
 }
 
-// Gone tells whether the data that is copied is not the shard's any more.
+// Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
 func (w *SnapshotScan) Invalidated() bool { return w.e.closed || w.e.KS != w.ks }
 
-// Settled tells whether the walk can come to its end now, if little is left: no saga is in the way.
+// CanFinish reports whether the scan can be finished now, which requires that only changes remain and that no saga is
+// in the way.
 func (w *SnapshotScan) CanFinish() bool {
 	if w.Remaining() > 0 || w.e.changes != nil && !w.e.changes.CaughtUp() {
 		return false
 	}
-	if generation := w.Generation(); generation == 0 || generation != w.generation { // 0: what is ahead of it is empty, perhaps by a saga
+	// 0: the rest of the keyspace is empty, possibly because of a saga.
+	if generation := w.Generation(); generation == 0 || generation != w.generation {
 		w.generation, w.earlyWriters = generation, w.e.branches.appendWriters(w.earlyWriters[:0])
 	}
 	if len(w.earlyWriters) > 0 {
@@ -59,9 +63,9 @@ func (w *SnapshotScan) CanFinish() bool {
 	return len(w.earlyWriters) == 0
 }
 
-// changing appends to list the sagas that have changed something on the shard and have not ended.
+// appendWriters appends to list the sagas that have uncommitted changes on the shard.
 func (b *branches) appendWriters(list []attempt) []attempt {
-	for id, br := range b.live.All() { // the order has no effect
+	for id, br := range b.live.All() { // iteration order does not matter
 		if !br.journal.Empty() {
 			list = append(list, attempt{id, br.attempt})
 		}

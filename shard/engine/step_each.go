@@ -10,22 +10,23 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A step can run a command that only reads on each of many keys. Its reply is the number of keys,
-// in 4 bytes, and then the reply for each of them.
+// A single step can run a read-only command on each of many keys. Its reply is a 4-byte count of the keys processed,
+// followed by the reply for each of them.
 
 const (
-	// EachHead is the length of the number.
+	// EachHeaderSize is the size of that count in bytes.
 	EachHeaderSize = 4
-	// maxEachReply is at how many bytes of reply a step ends early. The caller asks again for the
-	// keys that are left.
+	// maxEachReply is the reply size in bytes at which such a step stops early. The caller then sends another step for
+	// the remaining keys.
 	maxEachReply = 4 << 20
 )
 
-// StepEach is Step for each of the keys names, as argument r.Key, until the reply has maxEachReply
-// bytes. It ignores r.Slot.
+// StepEach runs Step once for each key in names, substituting the key for argument r.Key, until the reply reaches
+// maxEachReply bytes. It ignores r.Slot.
 func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) {
 	from, n := len(r.Out.Buf), uint32(0)
-	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply)) // values are about as long as names
+	// Assume that values are about as long as their keys.
+	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply))
 	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHeaderSize)...)
 	e.branches.each = append(e.branches.each[:0], r.Args...)
 	r.Args = e.branches.each
@@ -44,10 +45,10 @@ func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) 
 	binary.LittleEndian.PutUint32(r.Out.Buf[from:], n)
 }
 
-// EachCount returns the number of keys in a reply to such a step.
+// EachCount returns the number of keys covered by a reply of StepEach.
 func EachCount(out []byte) int { return int(binary.LittleEndian.Uint32(out)) }
 
-// fetchNames prefetches for the first MaxPrefetch names, and finds their slots.
+// prefetchNames prefetches the first keyspace.MaxPrefetch keys in names and computes their slots.
 func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 	for i := 0; i < keyspace.MaxPrefetch && len(names) > 0; i++ {
 		var name []byte
@@ -58,7 +59,7 @@ func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 	e.branches.prefetcher.Fetch()
 }
 
-// LockedAny tells whether one of the keys names stops a command that only reads.
+// MustWaitForAny reports whether a lock on any of the named keys blocks a read-only command.
 func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
 	for name := []byte(nil); len(names) > 0 && e.locks.Len() > 0; {
 		if name, names = names.Next(); e.MustWait(db, name, now, true) {
@@ -68,7 +69,7 @@ func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
 	return false
 }
 
-// locks calls f with each lock that the step needs. Their names are the step's memory.
+// eachLock calls f with each lock that the step needs. The key names point into the step's memory.
 func (s *SagaStep) eachLock(f func(locks.Key)) {
 	if s.Each == nil {
 		f(locks.KeyOf(s.DB, s.Args[s.Key]))

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// TestStepEach: one step reads many keys, as far as a reply should be large.
+// TestStepEach verifies that one step reads many keys, and stops early when the reply gets too large.
 func TestStepEach(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	large := string(bytes.Repeat([]byte("x"), 1<<20))

@@ -5,74 +5,72 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Task is an order of a saga's participant to one shard of its node: to run steps, or to end
-// the saga.
+// Task is an instruction from a saga's participant to one shard on its node, either to run steps or to end the saga.
 type Task struct {
 	Saga    SagaID
 	Attempt uint64
-	Now     int64 // by this node's clock, Unix milliseconds
+	Now     int64 // this node's clock, in Unix milliseconds
 	Kind    TaskKind
 
-	// Of TaskRun.
+	// Fields of TaskRun.
 	Work
-	Round          uint32 // the participant's number of the round
-	Index          int    // the task's index in the round, for the participant
-	First          bool   // the attempt has done nothing on this shard yet
+	Round          uint32 // round number, for the participant's use
+	Index          int    // index of the task in its round, for the participant's use
+	First          bool   // this is the attempt's first task on this shard
 	Proto          uint8
 	ReadOnly       bool
 	DiscardReplies bool
-	// Allowance selects the limit on the replies, which is shared with earlier tasks through Outcome.Budget.
+	// Limits selects the limit on the replies, which is shared with earlier tasks through Outcome.Budget.
 	Limits LimitClass
-	// Done is called, while the shard runs, at the end of a task that was Waiting.
+	// Done is called, while the shard is running, when a task that was Waiting finishes.
 	Done func(*Task)
 
 	Outcome
-	async bool // it was sent as a message, so the caller does not see the outcome
+	async bool // the task finishes after its sender has returned, so Done reports the outcome
 }
 
-// Outcome is how a task has ended.
+// Outcome holds the result and the replies of a task.
 type Outcome struct {
 	Result TaskResult
-	// The steps' replies are appended to Out, and the end of each in Out to Ends.
+	// The steps' replies are appended to Out, and their end offsets to Ends.
 	Out   []byte
 	Ends  []int
-	Errs  uint64 // error replies among them
-	Wrote bool   // the saga has changed something here
+	Errs  uint64 // number of error replies in Out
+	Wrote bool   // the saga has changed data on this shard
 	// Budget is what remains of the limit on Out. If it is the zero value, the task starts a new limit.
 	Budget reply.Budget
 }
 
-// TaskKind tells what a Task asks for.
+// TaskKind is the type of a Task.
 type TaskKind uint8
 
 const (
 	TaskRun      TaskKind = iota // locks keys and runs steps
 	TaskCommit                   // makes the saga's changes final and unlocks its keys
-	TaskAbort                    // undoes the changes and unlocks the keys
-	TaskRetry                    // is TaskAbort for a saga that runs again at once
-	TaskInDoubt                  // tells that the saga is in doubt, and nobody should wait for its keys
-	TaskWithdraw                 // unlocks a key that was offered to a waiter, whose node is out of reach
+	TaskAbort                    // rolls back the saga's changes and unlocks its keys
+	TaskRetry                    // like TaskAbort, for a saga that is retried immediately
+	TaskInDoubt                  // marks the saga as in doubt, so that nothing waits for its keys
+	TaskWithdraw                 // unlocks a key that was offered to a waiter on an unreachable node
 )
 
 // TaskResult is the result of a task.
 type TaskResult uint8
 
 const (
-	// Failed: a step has panicked, or has not met its Expectation.
+	// Failed means that a step panicked or did not meet its Expectation.
 	Failed TaskResult = iota
 	Ran
-	// Waiting: a copy of the task, with its own memory, goes on later.
+	// Waiting means that a copy of the task, with its own memory, will continue later.
 	Waiting
-	// Elsewhere: the shard is not on this node, or not under that epoch, or has lost the
-	// changes of the attempt.
+	// WrongNode means that the shard is not on this node, has a different epoch, or has lost the attempt's changes.
 	WrongNode
-	// Doubtful: a saga has locked a key, and its outcome is only known once another node is back.
+	// InDoubt means that a key is locked by a saga whose outcome will not be known until another node returns.
 	InDoubt
-	// TooLarge means that the steps exceeded the task's allowance. The saga must abort.
+	// TooLarge means that the steps exceeded the task's limits. The saga must abort.
 	TooLarge
 )
 
-// Post returns a copy with its own memory, which can be carried out later.
+// CloneForSend returns a copy of the task that owns its memory, so that it can be executed later.
 func (t *Task) CloneForSend() *Task {
 	clone := *t
 	clone.Work, clone.Out, clone.Ends, clone.async = t.clone(), nil, nil, true
@@ -86,7 +84,7 @@ func (t *Task) finish(r TaskResult) {
 	}
 }
 
-// wantsAll tells whether the work needs a lock on all keys of the shard.
+// locksAllKeys reports whether the work needs a lock on all keys of the shard.
 func (w *Work) locksAllKeys() bool {
 	for i := range w.Locks {
 		if w.Locks[i].All {
@@ -109,7 +107,7 @@ func (w *Work) eachKey(f func(*SagaStep, locks.Key)) {
 	}
 }
 
-// EachLock calls f with each lock that the work needs. Their names are the work's memory.
+// EachLock calls f with each lock that the work needs. The key names point into the work's memory.
 func (w *Work) EachLock(f func(locks.Key)) {
 	if w.locksAllKeys() {
 		f(locks.Key{All: true})

@@ -7,40 +7,41 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Client-side caching (CLIENT TRACKING). A shard remembers which clients have read a key since its last change, as they
-// may keep a copy. It learns of changes from the keyspace, as all do who need to know of each. As long as nobody asks
-// for that it costs nothing.
+// This file implements the shard's side of client-side caching (CLIENT TRACKING). A shard remembers which clients have
+// read a key since it last changed, because they may have cached it. It learns about changes as a keyspace observer, so
+// tracking costs nothing while no client uses it.
 
-// Tracking is what the shards of a node share to tell clients which copies are out of date.
+// Tracking is the state that the shards of a node share in order to invalidate client-side caches.
 type Tracking struct {
-	// Tell takes changes while a shard runs, and keeps nothing of the list but what is in it. It must not block or call back.
+	// Invalidate delivers invalidations. It is called while a shard is running, so it must not block or call back into
+	// the shard. It may retain the elements of the slice, but not the slice itself.
 	Invalidate func([]Invalidation)
-	// All tells that some clients want to hear of every change, whether they have read the key or not.
+	// Broadcast is set while some clients want to be notified of every change, whether or not they have read the key.
 	Broadcast atomic.Bool
-	// Keys is how many keys have readers, and Readers how many these are together.
+	// Keys is the number of tracked keys, and Readers the number of (key, client) pairs.
 	Keys, Readers atomic.Int64
 }
 
-// Change tells that a key has changed, or is about to in a saga that holds it locked.
+// Invalidation reports that a key has changed, or is about to be changed by a saga that holds its lock.
 type Invalidation struct {
 	Key     []byte
-	Readers []uint64 // clients that have read it since its last change
-	Writer  uint64   // a client that does not want to hear of its own changes, 0: none
-	// Forgotten: the key has not changed, but the shard does not know its readers any more.
+	Readers []uint64 // clients that have read the key since it last changed
+	Writer  uint64   // the NOLOOP client that made the change and is not to be notified, or 0
+	// Evicted means that the key has not changed, but that the shard has stopped tracking it.
 	Evicted bool
 }
 
-// Client is what a shard needs to know of who sends a command.
+// Client describes the client that sent a command, as far as a shard needs to know.
 type Client struct {
 	ID     uint64
-	Tracks bool // it keeps copies of the keys that the command reads
-	NoLoop bool // it does not want to hear of its own changes
-	// Untouched: what it reads is as long unused as before (CLIENT NO-TOUCH).
+	Tracks bool // the client caches the keys that the command reads
+	NoLoop bool // the client is not notified of its own changes
+	// NoTouch means that the client's reads do not update access clocks (CLIENT NO-TOUCH).
 	NoTouch bool
 }
 
-// author returns the client whose changes a command makes, if that matters. What a command that only reads changes,
-// as a key has expired, is nobody's.
+// noLoopID returns the client's ID if it should not be notified of the command's changes, and 0 otherwise. A read-only
+// command changes keys only by expiring them, and that is not attributed to any client.
 func (c *Client) noLoopID(reads bool) uint64 {
 	if c.NoLoop && !reads {
 		return c.ID
@@ -48,20 +49,21 @@ func (c *Client) noLoopID(reads bool) uint64 {
 	return 0
 }
 
-// copies are those that clients have of a shard's keys. They do not tell databases apart, as clients do not either.
+// trackingTable records which clients have cached which keys of a shard. Like the clients, it does not distinguish
+// between databases.
 type trackingTable struct {
-	node          *Tracking           // nil: there are none
-	readers       map[string][]uint64 // by key
-	total         int                 // clients in readers
-	nameBytes     int                 // bytes of the keys of readers
-	order         []string            // the keys of readers in the order in which they came, and some that have gone
-	pending       []Invalidation      // that nobody was told of yet
-	writer        uint64              // see Change.By
-	ks            *keyspace.Keyspace  // is followed, nil: none is
-	stopObserving func()              // ends that
+	node          *Tracking           // nil if tracking is disabled
+	readers       map[string][]uint64 // client IDs by key
+	total         int                 // total number of client IDs in readers
+	nameBytes     int                 // total length of the keys in readers
+	order         []string            // the keys of readers, oldest first; may include removed keys
+	pending       []Invalidation      // not delivered yet
+	writer        uint64              // see Invalidation.Writer
+	ks            *keyspace.Keyspace  // the keyspace being observed, or nil
+	stopObserving func()              // unregisters the table as an observer of ks
 }
 
-// track notes that a client has read a key. most is Config.TrackedKeys.
+// track records that a client has read a key. maxKeys is Config.TrackedKeys.
 func (c *trackingTable) track(ks *keyspace.Keyspace, key []byte, client uint64, maxKeys int64) {
 	if c.node == nil {
 		return
@@ -91,7 +93,7 @@ func (c *trackingTable) add(key string, client uint64) {
 	c.node.Readers.Add(1)
 }
 
-// follow makes c learn of the changes of ks, if anybody wants to know of any, and of no others.
+// updateObserver makes c observe ks, and no other keyspace, for as long as any client needs invalidations.
 func (c *trackingTable) updateObserver(ks *keyspace.Keyspace) {
 	wanted := c.node != nil && (len(c.readers) > 0 || c.node.Broadcast.Load())
 	if c.ks != nil && (!wanted || c.ks != ks) {
@@ -103,7 +105,7 @@ func (c *trackingTable) updateObserver(ks *keyspace.Keyspace) {
 	}
 }
 
-// remove removes a key and returns its readers, nil if there are none.
+// remove stops tracking a key and returns its readers, or nil if it had none.
 func (c *trackingTable) remove(key string) []uint64 {
 	readers := c.readers[key]
 	if readers != nil {
@@ -120,8 +122,8 @@ func (c *trackingTable) remove(key string) []uint64 {
 // their number, and a client may read missing keys with names of any length.
 const maxTrackedNameBytes = 16 << 20
 
-// trim forgets the readers of keys, those that were read first, until the node remembers those of most keys; 0: it may
-// remember all. They have to forget their copies.
+// trim evicts the oldest tracked keys, and invalidates them for their readers, until the node tracks at most maxKeys
+// keys. If maxKeys is 0, there is no limit.
 func (c *trackingTable) trim(maxKeys int64) {
 	if c.node == nil {
 		return
@@ -144,7 +146,7 @@ func (c *trackingTable) evictOldest() {
 	}
 }
 
-// compact removes keys from order that have no readers any more.
+// compact removes duplicates and keys without readers from c.order.
 func (c *trackingTable) compact() {
 	seen := make(map[string]struct{}, len(c.readers))
 	c.order = slices.DeleteFunc(c.order, func(key string) bool {
@@ -155,7 +157,7 @@ func (c *trackingTable) compact() {
 	})
 }
 
-// dismiss forgets all readers, who have to forget their copies.
+// invalidateAll stops tracking all keys and invalidates them for their readers.
 func (c *trackingTable) invalidateAll() {
 	for len(c.readers) > 0 {
 		c.evictOldest()
@@ -163,7 +165,7 @@ func (c *trackingTable) invalidateAll() {
 	c.order = nil
 }
 
-// take removes the changes that nobody was told of, and appends them to list.
+// drain moves the pending invalidations to the end of list and returns the result.
 func (c *trackingTable) drain(list []Invalidation) []Invalidation {
 	list = append(list, c.pending...)
 	clear(c.pending)
@@ -171,7 +173,8 @@ func (c *trackingTable) drain(list []Invalidation) []Invalidation {
 	return list
 }
 
-// TakeChanges removes the changes that e has not told of yet, and appends them to list, for Tracking.Tell.
+// DrainInvalidations moves the shard's pending invalidations to the end of list and returns the result. The caller
+// passes it to Tracking.Invalidate.
 func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
 	if len(e.tracking.pending) == 0 {
 		return list
@@ -179,22 +182,22 @@ func (e *Engine) DrainInvalidations(list []Invalidation) []Invalidation {
 	return e.tracking.drain(list)
 }
 
-// FollowAll makes e obey Tracking.All.
+// UpdateBroadcastTracking makes the shard apply the current value of Tracking.Broadcast.
 func (e *Engine) UpdateBroadcastTracking() { e.tracking.updateObserver(e.KS) }
 
-// changed is called for every change of a key.
+// invalidate is called for every change to a key.
 func (c *trackingTable) invalidate(key []byte) {
 	readers := c.remove(string(key))
 	if readers == nil && !c.node.Broadcast.Load() {
 		return
 	}
 	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer && string(c.pending[n-1].Key) == string(key) {
-		return // a command changes the elements of a value one by one
+		return // a command reports each changed element separately
 	}
 	c.pending = append(c.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: c.writer})
 }
 
-// Key implements keyspace.Observer, as do the methods that follow.
+// Key implements keyspace.Observer.
 func (c *trackingTable) Key(k *keyspace.Key) { c.invalidate(k.Name) }
 
 // Expiry implements keyspace.Observer.
@@ -237,14 +240,14 @@ func (c *trackingTable) Replaced(k *keyspace.Key, _ keyspace.ListObject, _ int, 
 	c.invalidate(k.Name)
 }
 
-// Flushed implements keyspace.Observer: see emptied.
+// Flushed implements keyspace.Observer. clearForFlush does the actual work.
 func (c *trackingTable) Flushed(int) {}
 
-// Swapped implements keyspace.Observer: see emptied.
+// Swapped implements keyspace.Observer. clearForFlush does the actual work.
 func (c *trackingTable) Swapped(_, _ int) {}
 
-// emptied forgets all readers, as a command empties or exchanges databases. Whoever runs that tells all clients to forget
-// all copies, once it is certain that it is not undone.
+// clearForFlush stops tracking all keys when a command flushes or swaps databases. It sends no invalidations: the code
+// that runs the command tells all clients to drop their caches once the command can no longer be rolled back.
 func (c *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
 	if len(c.readers) == 0 {
 		return
@@ -267,5 +270,5 @@ func (c *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
 	})
 }
 
-// Copied returns of how many keys of e clients have copies, and how many these are.
+// TrackingStats returns the number of tracked keys on the shard and the number of (key, client) pairs.
 func (e *Engine) TrackingStats() (keys, items int) { return len(e.tracking.readers), e.tracking.total }

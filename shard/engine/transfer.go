@@ -8,14 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// arrived tells where the shard's data has come from.
+// dataOrigin records where the shard's data came from.
 type dataOrigin struct {
 	from changelog.Origin
 	move uint64
 }
 
-// held tells whether a saga that has changed something, and may still undo it, has locked the key;
-// if k is nil, all keys.
+// hasUncommittedChanges reports whether k is locked by a saga that has made changes and may still roll them back. If k
+// is nil, it reports whether such a saga has locked all keys.
 func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	if e.locks.Len() == 0 {
 		return false
@@ -34,8 +34,8 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	})
 }
 
-// release releases the locks of a saga that has ended. Before another saga can change its keys, walks
-// take them as they are.
+// releaseLocks releases the locks of a saga that has ended. Snapshot scans copy the keys first, before another saga can
+// change them.
 func (e *Engine) releaseLocks(saga SagaID) {
 	if len(e.scans) > 0 {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
@@ -49,13 +49,14 @@ func (e *Engine) releaseLocks(saga SagaID) {
 	e.locks.Release(uint64(saga))
 }
 
-// sealHeld tells whether the seal has its lock on all keys. Then no saga has locked any.
+// sealHeld reports whether the seal holds its lock on all keys, which implies that no saga holds any lock.
 func (e *Engine) sealHeld() bool { return e.sealing && e.locks.WaitingFor(sealOwner) == nil }
 
-// retire replaces the shard's data by fresh. Tick frees the old data bit by bit.
+// retire replaces the shard's keyspace with fresh. Tick frees the old one incrementally.
 func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(e.replaceKeyspace(fresh)) }
 
-// Part takes its data away from a closed shard. It returns nil while that is being copied.
+// DetachKeyspace removes and returns the keyspace of a closed shard. It returns nil if the shard is open or is being
+// scanned.
 func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 	if !e.closed || len(e.scans) > 0 {
 		return nil
@@ -66,7 +67,7 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 	return old
 }
 
-// replaceData replaces the shard's data by fresh, and returns what it had.
+// replaceKeyspace replaces the shard's keyspace with fresh and returns the old one.
 func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
 	e.markCountsDirty()
 	e.breakFeed()
@@ -90,7 +91,7 @@ func (e *Engine) discard(ks *keyspace.Keyspace) {
 	e.retired = append(e.retired, ks)
 }
 
-// collectRetired frees a bounded part of retired data, and tells whether there is more.
+// collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
 func (e *Engine) collectRetired() (more bool) {
 	if len(e.retired) == 0 {
 		return false

@@ -11,38 +11,38 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Waiter is a blocked command (BLPOP, BZPOPMIN, BLMOVE, ...). It stands in the queue of
-// each of its keys, on any number of shards, and is served once. A shard that can serve
-// it, its timeout and the end of its client each try to claim it; the first one has it.
+// Waiter is a blocked command such as BLPOP, BZPOPMIN or BLMOVE. It is queued on each of its keys, which may be on any
+// number of shards, and is served at most once. Shards that can serve it, its timeout and the disconnection of its
+// client all race to claim it, and the first one wins.
 type Waiter struct {
-	// Claim claims the waiter; false: somebody else has.
+	// Claim tries to claim the waiter. It returns false if the waiter has already been claimed.
 	Claim func() bool
-	// Serve is the command that serves it at a key. It replies and changes the key, or
-	// appends nothing if the key does not suit.
+	// Serve is the command that serves the waiter from a key. It either changes the key and replies, or appends nothing
+	// if the key cannot serve the waiter.
 	Serve *command.Info
-	Args  func(key []byte) [][]byte // of Serve, for the key that is ready
+	Args  func(key []byte) [][]byte // returns the arguments of Serve for the key that is ready
 	Proto uint8
-	Kind  keyspace.Kind // what a key must hold to serve it
-	// Ends tells that the waiter needs its keys: if one is gone, Serve answers with an error, which ends
-	// the wait.
+	Kind  keyspace.Kind // the type that a key must have to serve the waiter
+	// FailsIfDeleted means that the waiter requires its keys to exist. If one is deleted, Serve replies with an error,
+	// which ends the wait.
 	FailsIfDeleted bool
-	// Probe, if not nil, is a command with the arguments of Serve that answers if a key of that kind suits the
-	// waiter. It is asked before the waiter's saga, or another node, is given the key.
+	// Probe, if not nil, is a command that takes the same arguments as Serve and replies only if the key can serve the
+	// waiter. It runs before the key is handed to the waiter's saga or offered to another node.
 	Probe *command.Info
-	// Handoff, if not nil, lets the waiter's own saga serve it. The engine locks the key
-	// for that saga before it calls Handoff, so nobody overtakes it. position is where
-	// the waiter stood in the queue, for WaitAt.
+	// Handoff, if not nil, lets the waiter's own Saga serve it. The engine locks the key for that saga before it calls
+	// Handoff, so that nothing can overtake the waiter. position is the waiter's place in the queue, for use with
+	// WaitAt.
 	Saga    SagaID
 	Handoff func(db int, key []byte, position uint64)
-	// Remote: the waiter is another node's, which decides whether it can still be served.
-	// The engine locks the key for Saga and tells the coordinators with AnswerHanded,
-	// again and again until they react. Of the other fields only Kind, Ends and Probe with its Args count.
+	// Remote means that the waiter belongs to another node, which decides whether it can still be served. The engine
+	// locks the key for Saga and sends ResponseKeyOffered repeatedly until the coordinator reacts. Of the other fields,
+	// only Kind, FailsIfDeleted, Probe and Args are used.
 	Remote bool
-	// Done takes the reply of Serve. It is called once, after Claim.
+	// Done receives the reply of Serve. It is called once, after a successful Claim.
 	Done func(reply []byte)
 }
 
-// waitQueue has the waiters of a key in the order of their positions.
+// waitQueue holds the waiters of one key, ordered by position.
 type waitQueue struct{ waiters []queuedWaiter }
 
 type queuedWaiter struct {
@@ -50,14 +50,14 @@ type queuedWaiter struct {
 	position uint64
 }
 
-// Wait adds w at the end of the queue of the key.
+// Wait adds w to the end of the key's queue.
 func (e *Engine) Wait(k *keyspace.Key, w *Waiter) {
 	e.positions++
 	e.WaitAt(k, w, e.positions)
 }
 
-// WaitAt puts w back into the queue of the key, at the position that it had. It lost that
-// as the key was handed to its saga, which the key did not serve after all.
+// WaitAt puts w back into the key's queue at its former position. It is used when the key was handed to w's saga but
+// turned out to be unable to serve it.
 func (e *Engine) WaitAt(k *keyspace.Key, w *Waiter, position uint64) {
 	key := watchKey{k.DB, string(k.Name)}
 	q := e.waiting[key]
@@ -71,7 +71,7 @@ func (e *Engine) WaitAt(k *keyspace.Key, w *Waiter, position uint64) {
 	q.waiters = slices.Insert(q.waiters, at, queuedWaiter{w, position})
 }
 
-// RemoveWaiter removes w from the queue of the key, if it is there.
+// RemoveWaiter removes w from the key's queue, if it is present.
 func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) {
 	at := watchKey{k.DB, string(k.Name)}
 	q := e.waiting[at]
@@ -84,7 +84,7 @@ func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) {
 	}
 }
 
-// RemoveSagaWaiter removes the waiter of another node's saga from the queue of the key.
+// RemoveSagaWaiter removes the remote waiter of the given saga from the key's queue.
 func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) {
 	q := e.waiting[watchKey{k.DB, string(k.Name)}]
 	if q == nil {
@@ -98,7 +98,7 @@ func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) {
 	}
 }
 
-// Waiting returns how many keys have blocked clients.
+// Waiting returns the number of keys with blocked clients.
 func (e *Engine) Waiting() int { return len(e.waiting) }
 
 func (e *Engine) markReady(k *keyspace.Key) {
@@ -111,12 +111,13 @@ func (e *Engine) markReady(k *keyspace.Key) {
 	e.ready = append(e.ready, key)
 }
 
-// needed tells whether a client waits that needs the key, so that it is to be told of each change.
+// watchesDeletion reports whether any waiter has FailsIfDeleted set, in which case the queue must be checked after
+// every change to the key.
 func (q *waitQueue) watchesDeletion() bool {
 	return q != nil && slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.FailsIfDeleted })
 }
 
-// MarkDBReady marks every awaited key of a database as ready: SWAPDB has replaced its keys.
+// MarkDBReady marks every key in db that has waiters as ready. It is called when a database is swapped or flushed.
 func (e *Engine) MarkDBReady(db int) {
 	var at []watchKey
 	for k := range e.waiting {
@@ -124,7 +125,7 @@ func (e *Engine) MarkDBReady(db int) {
 			at = append(at, k)
 		}
 	}
-	sortKeys(at) // map order must not have effects
+	sortKeys(at) // map iteration order must not affect the result
 	for _, k := range at {
 		var key keyspace.Key
 		e.KS.Key(&key, int(k.db), []byte(k.name))
@@ -132,14 +133,14 @@ func (e *Engine) MarkDBReady(db int) {
 	}
 }
 
-// ServeReady serves the waiters of the keys that are ready: keys in the order in which
-// they became ready, waiters in the order of the queue. It is called at the end of a
-// command or of a whole saga. Serving may make further keys ready.
+// ServeReady serves the waiters of all ready keys. Keys are handled in the order in which they became ready, and
+// waiters in queue order. It is called at the end of a command or of a whole saga. Serving a waiter may make further
+// keys ready.
 func (e *Engine) ServeReady() {
 	for len(e.ready) > 0 {
 		k := e.ready[0]
 		e.ready = e.ready[1:]
-		if e.locks.Locked(lockOf(&k)) { // it is ready again when that saga ends
+		if e.locks.Locked(lockOf(&k)) { // the key becomes ready again when that saga ends
 			continue
 		}
 		if b := e.precedingSaga(&k); b != nil {
@@ -151,8 +152,8 @@ func (e *Engine) ServeReady() {
 	e.ready = e.ready[:0:0]
 }
 
-// ServeLate is ServeReady after a transaction, which may have taken so long that a ready key has expired. now, if not nil, returns
-// the node's time in Unix milliseconds.
+// ServeReadyAfterTxn is like ServeReady, but first updates the shard's time, because the transaction may have run for
+// so long that a ready key has expired. now, if not nil, returns the node's time in Unix milliseconds.
 func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 	if len(e.ready) > 0 && now != nil {
 		e.advance(now())
@@ -160,8 +161,9 @@ func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 	e.ServeReady()
 }
 
-// ahead returns the saga of a waiter that was given another key of the shard, for which the next waiter of k waits, too. What
-// is left there is his, as that key was ready first. It returns nil if there is none.
+// precedingSaga returns the branch of a saga that has been handed another key of this shard on which the next waiter of
+// k is also queued, or nil if there is none. That other key became ready first, so the waiter must be served from
+// whatever the saga leaves in it.
 func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	q := e.waiting[watchKey{k.DB, string(k.Name)}]
 	if q == nil {
@@ -184,7 +186,7 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	return first
 }
 
-// serveKey serves the key's waiters in their order, as long as it suits them.
+// serveKey serves the key's waiters in queue order, for as long as the key can serve them.
 func (e *Engine) serveKey(k *keyspace.Key) {
 	at := watchKey{k.DB, string(k.Name)}
 	for i := 0; e.waiting[at] != nil && i < len(e.waiting[at].waiters); {
@@ -205,9 +207,9 @@ type serveResult int
 
 const (
 	served         serveResult = iota
-	alreadyClaimed             // somebody else claimed it
-	notServable                // the key is absent or of another type
-	handedOver                 // the waiter's saga has the key now
+	alreadyClaimed             // the waiter was claimed elsewhere
+	notServable                // the key is missing or has the wrong type
+	handedOver                 // the key is now locked for the waiter's saga
 )
 
 func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
@@ -223,7 +225,7 @@ func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
 	if w.Handoff != nil {
 		return e.handOver(k, w)
 	}
-	// Serve runs under a journal, as only a claimed waiter may change the key.
+	// Serve runs under a journal, because its changes must be rolled back if the waiter cannot be claimed.
 	out := reply.Writer{Proto: w.Proto}
 	var j keyspace.Journal
 	r := Request{Cmd: w.Serve, DB: int(k.DB), Slot: k.Slot, Key: 1, Args: w.Args(k.Name), Out: &out}
@@ -244,7 +246,7 @@ func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
 	return served
 }
 
-// answers tells whether a waiter's Probe answers.
+// probe runs the waiter's Probe command and reports whether it replied.
 func (e *Engine) probe(k *keyspace.Key, w queuedWaiter) bool {
 	var out reply.Writer
 	events := len(e.events)
@@ -253,8 +255,8 @@ func (e *Engine) probe(k *keyspace.Key, w queuedWaiter) bool {
 	return len(out.Buf) > 0
 }
 
-// offer locks the key for the saga of a waiter on another node. If that saga, which may
-// wait in several queues, has a key of this shard already, it gets no second one.
+// offer locks the key for the saga of a waiter on another node. That saga may be waiting in several queues, but is
+// never given a second key on the same shard.
 func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	if e.branches.live.Get(w.Saga) != nil {
 		return notServable
@@ -266,10 +268,11 @@ func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	return handedOver
 }
 
-// withdraw gives a key to others that was offered to a waiter. The offer is still repeated: the waiter has left the queue, and
-// would wait for ever. Once it hears of it, its saga locks the key as any other does, and sees what is left.
+// withdrawOffer releases a key that was offered to a waiter, so that others can use it. The offer is still resent,
+// because the waiter has left the queue and would otherwise wait forever. When the offer finally arrives, the waiter's
+// saga locks the key in the normal way and sees what is left.
 func (e *Engine) withdrawOffer(b *branch) {
-	if b.readOnly { // it was withdrawn before
+	if b.readOnly { // already withdrawn
 		return
 	}
 	b.readOnly = true

@@ -2,8 +2,8 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// WATCH: a shard keeps an entry for each watched key with the version of its
-// last change. A watcher remembers the version at which it began; EXEC compares.
+// To implement WATCH, a shard keeps an entry for each watched key with the version of its last change. A watcher
+// remembers the version at which it started watching, and EXEC compares the two.
 
 type watchKey struct {
 	db   uint8
@@ -12,18 +12,18 @@ type watchKey struct {
 
 type watchEntry struct {
 	watchers int
-	changed  uint64 // version of the last change since the entry is there
+	changed  uint64 // version of the last change since the entry was created
 }
 
-// Watch adds a watcher to a key. It returns the key's version, for Unchanged.
+// Watch adds a watcher to a key and returns the version to pass to Unchanged.
 func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
 	e.KS.HideExpired = false
-	e.KS.Peek(k) // removes an expired key now, so that this is no change later
+	e.KS.Peek(k) // remove an expired key now, so that its expiry does not count as a change later
 	at := watchKey{k.DB, string(k.Name)}
 	entry := e.watched[at]
 	if entry == nil {
-		// An earlier watcher, or one at another node, may have missed changes since: the
-		// key counts as changed for it.
+		// An earlier watcher, possibly from when the shard was on another node, may have missed changes, so the key
+		// counts as changed for it.
 		entry = &watchEntry{changed: e.versions}
 		e.watched[at] = entry
 	}
@@ -36,15 +36,15 @@ func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
 	return e.versions
 }
 
-// Unchanged tells whether the key has not changed since that version.
+// Unchanged reports whether the key is unchanged since Watch returned version.
 func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
 	e.KS.HideExpired = false
-	e.KS.Peek(k) // expiry between WATCH and EXEC is a change
+	e.KS.Peek(k) // expiry between WATCH and EXEC counts as a change
 	entry := e.watched[watchKey{k.DB, string(k.Name)}]
 	return entry != nil && entry.changed < version
 }
 
-// Unwatch ends one watcher's watch of a key.
+// Unwatch removes one watcher from a key.
 func (e *Engine) Unwatch(k *keyspace.Key) {
 	at := watchKey{k.DB, string(k.Name)}
 	if entry := e.watched[at]; entry != nil {
@@ -54,7 +54,7 @@ func (e *Engine) Unwatch(k *keyspace.Key) {
 	}
 }
 
-// Watched returns how many keys are watched.
+// Watched returns the number of watched keys.
 func (e *Engine) Watched() int { return len(e.watched) }
 
 func (e *Engine) touchWatched(k *keyspace.Key) {
@@ -67,8 +67,8 @@ func (e *Engine) touchWatched(k *keyspace.Key) {
 	}
 }
 
-// TouchDB counts the watched keys of a database as changed that exist in it or in the database
-// other. With SWAPDB, other is the one that replaces db; with a flush, it is db.
+// TouchDB marks each watched key of db as changed if it exists in db or in other. For SWAPDB, other is the database
+// that replaces db; for a flush, it is db itself.
 func (e *Engine) TouchDB(db, other int) {
 	var at []watchKey
 	for k := range e.watched {
@@ -76,7 +76,7 @@ func (e *Engine) TouchDB(db, other int) {
 			at = append(at, k)
 		}
 	}
-	sortKeys(at) // map order must not have effects: Peek may expire keys
+	sortKeys(at) // Peek may expire keys, so the order must be deterministic
 	for _, k := range at {
 		var here, there keyspace.Key
 		e.KS.Key(&here, db, []byte(k.name))

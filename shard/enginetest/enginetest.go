@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// StartTime is where a Harness's clock stands at first, Unix milliseconds.
+// StartTime is the initial time of a Harness, in Unix milliseconds.
 const StartTime = 1_700_000_000_000
 
 // Harness is an engine under test. Its fields may be changed between commands.
@@ -25,8 +25,8 @@ type Harness struct {
 	Config  *engine.Config // shared with the engine
 	Now     int64          // Unix milliseconds
 	DB      int
-	Proto   uint8             // of the replies: 2, or 3
-	Journal *keyspace.Journal // what the next commands are recorded in, or nil
+	Proto   uint8             // RESP version of the replies: 2 or 3
+	Journal *keyspace.Journal // if not nil, records how to undo subsequent commands
 	Events  []string          // "event key" of each keyspace event, in order
 	Wounded []engine.SagaID
 
@@ -36,8 +36,8 @@ type Harness struct {
 	request engine.Request
 }
 
-// New returns an empty shard with these commands and Redis's default
-// configuration; every class of keyspace events is on. change may change its options.
+// New returns a Harness with an empty shard, the given commands and Redis's default configuration. All keyspace events
+// except "new" and "keymiss" are enabled. The functions in change may adjust the engine's options.
 func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options)) *Harness {
 	t.Helper()
 	table, err := command.NewTable(Specs(commands))
@@ -59,8 +59,8 @@ func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options
 	return h
 }
 
-// Rows returns the rows of commands that a table takes: subcommands come with
-// their containers.
+// Specs returns the top-level specs of commands, for command.NewTable. Subcommands are included through their
+// containers.
 func Specs(commands []engine.Command) (specs []*command.Spec) {
 	sub := map[*command.Spec]bool{}
 	for _, c := range commands {
@@ -84,14 +84,13 @@ func (e *effects) Notify(_ int, _ engine.Class, event string, key []byte) {
 
 func (e *effects) Wound(saga engine.SagaID) { e.Wounded = append(e.Wounded, saga) }
 
-// Do runs a command line, whose words may be quoted as Go strings are, and
-// returns its reply.
+// Do runs a command line and returns its reply. Arguments may be quoted like Go strings.
 func (h *Harness) Do(line string) string {
 	h.t.Helper()
 	return h.DoArgs(h.splitArgs(line)...)
 }
 
-// DoArgs is Do with the words given.
+// DoArgs is like Do, but takes the arguments separately.
 func (h *Harness) DoArgs(strs ...string) string {
 	h.t.Helper()
 	args := make([][]byte, len(strs))
@@ -109,8 +108,7 @@ func (h *Harness) Expect(line, want string) {
 	}
 }
 
-// ExpectEvents fails the test if the keyspace events since the last call are
-// not these, and forgets them.
+// ExpectEvents fails the test unless the keyspace events since the last call are exactly want, and then clears them.
 func (h *Harness) ExpectEvents(want ...string) {
 	h.t.Helper()
 	h.Engine.Flush()
@@ -120,8 +118,8 @@ func (h *Harness) ExpectEvents(want ...string) {
 	h.Events = h.Events[:0]
 }
 
-// Raw runs a command and returns its reply's bytes, valid until the next one.
-// It allocates nothing of its own, except for keyspace events, see Config.Notify.
+// Raw runs a command and returns the encoded reply, which is valid until the next command. The harness itself allocates
+// only for keyspace events; see engine.Config.Notify.
 func (h *Harness) Raw(args [][]byte) []byte {
 	h.t.Helper()
 	info, refusal := h.resolve(args)
@@ -138,25 +136,25 @@ func (h *Harness) Raw(args [][]byte) []byte {
 	if h.Journal != nil {
 		h.Engine.Step(r, h.Journal)
 	} else if h.Engine.Handle(r) {
-		h.t.Fatalf("%s: waits at a locked key", info.FullName)
+		h.t.Fatalf("%s: blocked by a locked key", info.FullName)
 	}
 	return h.out.Buf
 }
 
-// Record returns the record of a key that must be there.
+// Record returns the record of a key, and fails the test if the key does not exist.
 func (h *Harness) Record(key string) data.Ref {
 	h.t.Helper()
 	var k keyspace.Key
 	h.Engine.KS.Key(&k, h.DB, []byte(key))
 	r := h.Engine.KS.Peek(&k)
 	if r == 0 {
-		h.t.Fatalf("no key %s", key)
+		h.t.Fatalf("key %s does not exist", key)
 	}
 	return r
 }
 
-// Snapshot describes every key of every database, sorted: its type, encoding
-// and expiry, and its value as it is kept, or the number of elements of a large one.
+// Snapshot returns a sorted description of every key in every database: its type, encoding, expiry, and stored value
+// or, for a large value, number of elements.
 func (h *Harness) Snapshot() string {
 	var keys []string
 	for db := range keyspace.Databases {
@@ -187,7 +185,7 @@ func (h *Harness) resolve(args [][]byte) (*command.Info, reply.Error) {
 	return h.Table.Resolve(args)
 }
 
-// keyAt returns where the command's key stands among args, 0 if it has none.
+// keyIndex returns the position of the command's key in args, or 0 if it has none.
 func (h *Harness) keyIndex(info *command.Info, args [][]byte) int {
 	if info.KeyPos > 0 {
 		return info.KeyPos
@@ -200,7 +198,7 @@ func (h *Harness) keyIndex(info *command.Info, args [][]byte) int {
 	return keys[0].Pos
 }
 
-// words splits a line at spaces outside of double quotes.
+// splitArgs splits a line at the spaces that are outside double quotes.
 func (h *Harness) splitArgs(line string) (args []string) {
 	h.t.Helper()
 	for rest := strings.TrimLeft(line, " "); rest != ""; rest = strings.TrimLeft(rest, " ") {

@@ -1,2 +1,2 @@
-// Package evict remembers which keys of a node are the best to evict, of those that were looked at.
+// Package evict keeps a pool of the best eviction candidates among the keys that a node has sampled.
 package evict

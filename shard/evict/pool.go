@@ -1,23 +1,24 @@
 package evict
 
-// poolSize is how many keys a Pool remembers, as in Redis.
+// poolSize is the number of candidates in a full Pool, as in Redis.
 const poolSize = 16
 
 // Candidate is a key that could be evicted.
 type Candidate struct {
-	Score uint64 // how good it is to evict: the greater, the better
+	Score uint64 // keys with higher scores are evicted first
 	Shard int
 	DB    int
 	Name  []byte
 }
 
-// Pool has the best candidates of those that were offered. Its zero value is empty.
+// Pool holds the best of the candidates that have been offered to it. The zero value is an empty pool.
 type Pool struct {
-	list [poolSize]Candidate // the first n, the best last; the names of the others are memory to use again
+	// The first n are in use, sorted with the best last; the rest only keep name buffers for reuse.
+	list [poolSize]Candidate
 	n    int
 }
 
-// Offer takes a candidate, with a copy of its name, unless the pool is full of better ones.
+// Offer adds a candidate, copying its name, unless the pool is full of better ones.
 func (p *Pool) Offer(c Candidate) {
 	if p.n == poolSize && c.Score <= p.list[0].Score {
 		return
@@ -43,10 +44,11 @@ func (p *Pool) Offer(c Candidate) {
 	p.list[at] = c
 }
 
-// keptName is how much memory for a name is kept, in bytes.
+// maxReusedNameBytes is the largest name buffer that is kept for reuse.
 const maxReusedNameBytes = 1 << 10
 
-// Best removes the best candidate and returns it; false: there is none. It is valid until the next Offer.
+// PopBest removes and returns the best candidate, which is valid until the next Offer. ok is false if the pool is
+// empty.
 func (p *Pool) PopBest() (c *Candidate, ok bool) {
 	if p.n == 0 {
 		return nil, false

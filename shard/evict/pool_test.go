@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The pool always has the sixteen best of what was offered and not taken out.
+// TestPoolKeepsTheBest verifies that the pool holds the sixteen best candidates that were offered and not popped.
 func TestPoolKeepsTheBest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p evict.Pool
@@ -18,11 +18,11 @@ func TestPoolKeepsTheBest(t *testing.T) {
 			if score > 35 {
 				c, ok := p.PopBest()
 				if ok != (len(want) > 0) {
-					t.Fatalf("%d: there is one: %v, want %v", i, ok, want)
+					t.Fatalf("step %d: ok = %v, want %v", i, ok, want)
 				}
 				if ok {
 					if best := want[len(want)-1]; c.Score != best || string(c.Name) != fmt.Sprint("key", best) {
-						t.Fatalf("%d: %d %q, want %d", i, c.Score, c.Name, best)
+						t.Fatalf("step %d: got score %d and name %q, want score %d", i, c.Score, c.Name, best)
 					}
 					want = want[:len(want)-1]
 				}

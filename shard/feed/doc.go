@@ -1,7 +1,8 @@
-// Package feed carries the changes of shards to replicas that are Redis servers, as the commands that a redis-server would
-// propagate. Each Shard collects its commands, the node's Feed puts them in order, and a Merger makes one replication stream
-// of the feeds of all nodes. None of this exists while there is no replica.
+// Package feed delivers the changes of shards to downstream Redis servers, in the form of the commands that a
+// redis-server would propagate. Each Shard collects its own commands, the node's Feed orders them, and a Merger
+// combines the feeds of all nodes into one replication stream. None of this is active while there is no downstream
+// server.
 //
-// A feed is complete or broken. When a shard changes in a way that no command tells, as by a move or a failover, the feed
-// breaks, and its replicas begin again with a snapshot.
+// A feed never has gaps. If a shard changes in a way that no command expresses, such as a move or a failover, the feed
+// breaks and the downstream servers start over from a snapshot.
 package feed

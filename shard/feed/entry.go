@@ -7,45 +7,43 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A feed is a sequence of entries. An entry is
+// A feed is a sequence of entries, each of which contains commands. The layouts, with sizes in bytes, are:
 //
-//	its length with this head (4 bytes), its kind (1), a saga (8) and its attempt (8), its time (8), commands
+//   - entry: length including the header (4), kind (1), saga ID (8), attempt (8), time (8), commands
+//   - command: length including the header (4), Flag (1), database (1), shard (2), number (8), arguments in RESP
 //
-// and a command is
-//
-//	its length with this head (4), its Flag (1), database (1), shard (2), number (8), its words in RESP
-//
-// Numbers are little endian. A command's number tells its order among the commands of its node.
+// Integers are little endian. A command's number gives its order among the commands of its node.
 const (
 	entryHeaderSize   = 29
 	commandHeaderSize = 16
 	flagOffset        = 4
 )
 
-// kind tells what an entry says.
+// entryKind is the type of an entry.
 type entryKind byte
 
 const (
-	entryChanges   entryKind = iota // the commands of a client's command or of an inline transaction
-	entrySagaPart                   // commands of a saga that may still abort; there are none if it has only read
+	entryChanges   entryKind = iota // the changes of a single command or an inline transaction
+	entrySagaPart                   // commands of a saga that may still abort; empty if it only read
 	entryCommitted                  // the saga has committed on a shard
-	entryAborted                    // it has aborted on a shard
+	entryAborted                    // the saga has aborted on a shard
 )
 
-// Saga is one attempt of a saga.
+// Saga identifies one attempt of a saga.
 type Saga struct{ ID, Attempt uint64 }
 
-// Flag tells how a command goes together with the others of its transaction.
+// Flag says how a command combines with the others in its transaction.
 type Flag byte
 
 const (
 	Plain Flag = iota
-	// Joins marks a command that takes any number of keys, so that several in a row become one.
+	// Mergeable marks a command that takes any number of keys, so that consecutive ones can be merged.
 	Mergeable
-	// Whole marks a command about whole databases. Every shard reports it, and the replica gets it once.
+	// AllShards marks a command that affects whole databases. Every shard reports it, but it is sent downstream only
+	// once.
 	AllShards
-	removal // of a key that has expired or was evicted, which alone needs no MULTI
-	undone  // the command does not count
+	removal // deletes an expired or evicted key; removals alone need no MULTI
+	undone  // the command was rolled back and is skipped
 )
 
 type entry struct {
@@ -53,8 +51,8 @@ type entry struct {
 	saga     Saga
 	commands []command
 	time     int64
-	size     int    // bytes
-	round    uint64 // of the Merger, in which it came
+	size     int    // encoded size in bytes
+	round    uint64 // the Merger round in which the entry arrived
 }
 
 type command struct {
@@ -63,10 +61,10 @@ type command struct {
 	shard, node int
 	number      uint64
 	text        []byte
-	phase       int // see order
+	phase       int // see sortCommands
 }
 
-var errMalformed = errors.New("a node has sent a malformed feed")
+var errMalformed = errors.New("received a malformed feed from a node")
 
 func appendEntry(dst []byte, k entryKind, id Saga, now int64, commands []byte) []byte {
 	dst = append(binary.LittleEndian.AppendUint32(dst, uint32(entryHeaderSize+len(commands))), byte(k))
@@ -74,7 +72,7 @@ func appendEntry(dst []byte, k entryKind, id Saga, now int64, commands []byte) [
 	return append(binary.LittleEndian.AppendUint64(dst, uint64(now)), commands...)
 }
 
-// append appends the command, with this name and these arguments as its words.
+// append appends the encoded command, with the given name and arguments, to dst.
 func (c *command) append(dst []byte, name string, args [][]byte) []byte {
 	from := len(dst)
 	dst = binary.LittleEndian.AppendUint16(append(dst, 0, 0, 0, 0, byte(c.flag), c.db), uint16(c.shard))
@@ -83,7 +81,7 @@ func (c *command) append(dst []byte, name string, args [][]byte) []byte {
 	return dst
 }
 
-// AppendCommand appends a command in RESP.
+// AppendCommand appends a RESP-encoded command to dst.
 func AppendCommand(dst []byte, name string, args ...[]byte) []byte {
 	w := reply.Writer{Buf: dst}
 	w.Array(1 + len(args))
@@ -94,7 +92,7 @@ func AppendCommand(dst []byte, name string, args ...[]byte) []byte {
 	return w.Buf
 }
 
-// cut splits off the entry or command that b begins with, whose head has so many bytes.
+// splitRecord splits b after its first entry or command, whose header has headerSize bytes.
 func splitRecord(b []byte, headerSize int) (first, rest []byte, err error) {
 	if len(b) < headerSize {
 		return nil, nil, errMalformed
@@ -106,7 +104,7 @@ func splitRecord(b []byte, headerSize int) (first, rest []byte, err error) {
 	return b[:n], b[n:], nil
 }
 
-// parseEntry reads the first entry of a node's feed. The entry refers to b.
+// parseEntry decodes the first entry in a node's feed. The entry points into b.
 func parseEntry(b []byte, node int) (e entry, rest []byte, err error) {
 	if b, rest, err = splitRecord(b, entryHeaderSize); err != nil || entryKind(b[4]) > entryAborted {
 		return e, nil, errMalformed

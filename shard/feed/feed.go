@@ -8,27 +8,27 @@ import (
 	"sync/atomic"
 )
 
-// maxUnread is how many bytes of entries may wait for a reader, or in a Merger.
+// maxUnread limits the bytes of entries that may be buffered for a Reader or in a Merger.
 const maxUnread = 256 << 20
 
-var errBehind = errors.New("keys change faster than the changes can be fetched")
+var errBehind = errors.New("keys are changing faster than the changes can be fetched")
 
-// Feed has the entries of a node, in the order in which they happened. Any goroutine may use it.
+// Feed distributes a node's entries to its readers, in the order in which they happened. It is safe for concurrent use.
 type Feed struct {
 	// Now returns the node's time in Unix nanoseconds. It must be set before use.
 	Now func() int64
 
 	active     atomic.Bool
-	lastNumber atomic.Uint64 // of commands
+	lastNumber atomic.Uint64 // the last command number assigned
 
 	mu      sync.Mutex
 	readers []*Reader
 }
 
-// Wanted tells whether the feed has a reader.
+// Active reports whether the feed has any readers.
 func (f *Feed) Active() bool { return f.active.Load() }
 
-// Tell adds a command that is about no key, such as PUBLISH.
+// AddKeyless adds a command that has no key, such as PUBLISH.
 func (f *Feed) AddKeyless(db int, name string, args ...[]byte) {
 	c := command{db: uint8(db)}
 	f.add(entryChanges, Saga{}, c.append(nil, name, args))
@@ -48,7 +48,7 @@ func (f *Feed) add(k entryKind, id Saga, commands []byte) {
 	}
 }
 
-// Break makes all present readers fail.
+// Break makes all current readers fail with the given cause.
 func (f *Feed) Break(cause error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,14 +57,14 @@ func (f *Feed) Break(cause error) {
 	}
 }
 
-// Reader gets the entries of a feed.
+// Reader receives the entries of a feed.
 type Reader struct {
 	feed   *Feed
 	unread []byte
 	err    error
 }
 
-// Read returns a reader of all entries from now on. Close must follow.
+// NewReader returns a reader for all entries that are added from now on. The caller must close it.
 func (f *Feed) NewReader() *Reader {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -74,7 +74,7 @@ func (f *Feed) NewReader() *Reader {
 	return r
 }
 
-// Take returns all entries since the last call, or why the feed has broken.
+// Drain returns the entries added since the last call, or the error that broke the feed.
 func (r *Reader) Drain() (entries []byte, err error) {
 	r.feed.mu.Lock()
 	defer r.feed.mu.Unlock()

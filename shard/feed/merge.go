@@ -2,36 +2,37 @@ package feed
 
 import "errors"
 
-// Merger makes one replication stream of the feeds of all nodes. It keeps the order of each feed, and writes a saga as one
-// transaction in the place of its last part, which is before any of its commits. That makes a replica equal, whatever clocks say.
-// Beyond that it takes entries in the order of their times, so that writes on different nodes reach a replica in the order in which
-// clients made them, as far as the nodes' clocks agree.
+// Merger combines the feeds of all nodes into one replication stream. It preserves the order of each feed, and writes a
+// saga as one transaction at the position of its last part, which precedes all of its commits. That alone makes the
+// downstream data correct, whatever the clocks say. Beyond that, Merger orders entries by time, so that writes on
+// different nodes arrive downstream in the order in which clients made them, to the extent that the nodes' clocks
+// agree.
 //
-// Feeds come in rounds. A round has all that each node had when it was asked, and begins after the one before has ended. So all
-// that happened before an entry is there one round after it.
+// Feeds are fetched in rounds. A round contains everything that each node had when it was polled, and starts only after
+// the previous round has finished. Everything that happened before an entry has therefore arrived one round after it.
 type Merger struct {
-	queues      [][]entry // by node
+	queues      [][]entry // indexed by node
 	sagas       map[Saga]*pendingSaga
 	round       uint64
-	queuedBytes int // bytes of the entries in queues
+	queuedBytes int // total size of the entries in queues
 	out         writer
 }
 
-// pending is a saga that is not in the stream yet.
+// pendingSaga is a saga that has not been written to the stream yet.
 type pendingSaga struct {
-	queued       int       // how many of its parts are in queues
-	commands     []command // of the others
-	decidedRound uint64    // the round that first told its outcome, 0: none has
+	queued       int       // number of its parts that are still in queues
+	commands     []command // commands of the parts that were already dequeued
+	decidedRound uint64    // the round in which its outcome first arrived, or 0
 	committed    bool
 }
 
-// NewMerger returns a Merger for a cluster with so many nodes and shards.
+// NewMerger returns a Merger for a cluster with the given number of nodes and shards.
 func NewMerger(nodes, shards int) *Merger {
 	return &Merger{queues: make([][]entry, nodes), sagas: map[Saga]*pendingSaga{}, out: writer{shards: shards, db: -1}}
 }
 
-// Round takes the next entries of each node, whose memory it keeps, and returns how the stream goes on. After an error the
-// stream cannot go on.
+// Round takes the next entries of each node and returns the next part of the stream. It retains the memory of feeds.
+// After an error the stream cannot continue.
 func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 	m.round++
 	for node, rest := range feeds {
@@ -54,9 +55,10 @@ func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 	return stream, m.out.err
 }
 
-var errUndecided = errors.New("too many changes wait behind a transaction that does not end")
+var errUndecided = errors.New("too many changes are queued behind an unfinished transaction")
 
-// Settled returns how many of the rounds so far are in the stream, with all sagas that had done their last part by then.
+// CompletedRounds returns the number of rounds that have been fully written to the stream, including all sagas whose
+// last part was in those rounds.
 func (m *Merger) CompletedRounds() uint64 {
 	completed := m.round
 	for _, q := range m.queues {
@@ -80,7 +82,8 @@ func (m *Merger) queue(node int, e entry) {
 	}
 }
 
-// earliest returns the queue whose first entry is next, nil if there is none. A commit waits for its saga's parts in other queues.
+// earliest returns the queue whose first entry comes next, or nil. A commit must wait for the parts of its saga in
+// other queues.
 func (m *Merger) earliest() (first *[]entry) {
 	for node, q := range m.queues {
 		if len(q) > 0 && (first == nil || q[0].time < (*first)[0].time) && (q[0].kind != entryCommitted || m.sagas[q[0].saga] == nil) {
@@ -90,7 +93,7 @@ func (m *Merger) earliest() (first *[]entry) {
 	return first
 }
 
-// take handles an entry, or returns false if that must wait for a later round.
+// process handles an entry, or returns false if the entry must wait for a later round.
 func (m *Merger) process(e *entry) bool {
 	switch p := m.sagas[e.saga]; {
 	case e.round == m.round:
@@ -103,7 +106,7 @@ func (m *Merger) process(e *entry) bool {
 	case p.decidedRound == 0 || p.decidedRound == m.round:
 		return false
 	default:
-		if delete(m.sagas, e.saga); p.committed { // if a part of an aborted saga comes later, so does another abort
+		if delete(m.sagas, e.saga); p.committed { // a late part of an aborted saga is always followed by another abort
 			m.out.transaction(append(p.commands, e.commands...))
 		}
 	}

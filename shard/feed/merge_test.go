@@ -25,19 +25,20 @@ func names(stream []byte) (all []string) {
 	return all
 }
 
-// world has nodes with one shard each, on which sagas run in any order while their feeds are fetched at any time.
+// mergeSim simulates nodes with one shard each. Sagas run on them in any order, while their feeds are fetched at
+// arbitrary times.
 type mergeSim struct {
 	shards       []*Shard
 	readers      []*Reader
-	committed    [][]string          // by node: the sagas that have committed there
-	after        map[string][]string // the sagas that one must follow
-	parts        map[string]int      // of those that commit
+	committed    [][]string          // the sagas that have committed, by node
+	after        map[string][]string // for each saga, the sagas that must precede it in the stream
+	parts        map[string]int      // number of parts of each committed saga
 	now          int64
-	skew         int64    // between the clocks of two nodes
-	acknowledged []string // sagas whose clients may have their replies
+	skew         int64    // clock offset between consecutive nodes
+	acknowledged []string // sagas whose clients may have received their replies
 }
 
-// saga returns the steps of a saga on these nodes.
+// saga returns the steps of a saga on the given nodes.
 func (w *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) {
 	id, name := Saga{ID: uint64(number)}, strconv.Itoa(number)
 	for _, n := range nodes {
@@ -70,8 +71,9 @@ func newMergeSim(t *testing.T, nodes int) *mergeSim {
 	return w
 }
 
-// TestMerge: each saga that commits is in the stream once, whole, and after all that it may have seen; where clocks agree also
-// after all that were answered before it. Nothing is left over.
+// TestMerge verifies that each committed saga appears in the stream exactly once, complete, and after every saga whose
+// changes it may have seen. If the clocks agree, it also follows every saga that was acknowledged before it. Nothing
+// may be left pending.
 func TestMerge(t *testing.T) {
 	const nodes = 3
 	for seed := range uint64(500) {
@@ -109,12 +111,12 @@ func TestMerge(t *testing.T) {
 				name, rest = rest[0], rest[n+1:]
 			}
 			if w.parts[name] != n || slices.ContainsFunc(w.after[name], func(s string) bool { return w.parts[s] > 0 }) {
-				t.Fatalf("seed %d: saga %s has %d parts and follows %v: %v", seed, name, w.parts[name], w.after[name], stream)
+				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v", seed, name, w.parts[name], w.after[name], stream)
 			}
 			delete(w.parts, name)
 		}
 		if len(w.parts)+len(m.sagas) > 0 || m.CompletedRounds() != m.round {
-			t.Fatalf("seed %d: %v are missing, %v pending", seed, w.parts, m.sagas)
+			t.Fatalf("seed %d: %v are missing, %v are pending", seed, w.parts, m.sagas)
 		}
 	}
 }

@@ -6,39 +6,40 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// keptCommands is how many bytes of memory for commands a shard keeps.
+// maxReusedCommandBytes is the largest command buffer that a shard keeps for reuse.
 const maxReusedCommandBytes = 1 << 20
 
-// ErrUntold is why a feed breaks when keys have changed and there is no command for that.
-var ErrUnpropagated = errors.New("keys have changed in a way that no command tells")
+// ErrUnpropagated breaks a feed when keys have changed and no command describes the change.
+var ErrUnpropagated = errors.New("keys changed in a way that cannot be propagated as a command")
 
-// Shard collects the commands of one shard for the node's feed. The owner of the shard's mailbox uses it.
+// Shard collects the commands of one shard for the node's feed. Only the holder of the shard's mailbox lock may use it.
 type Shard struct {
 	Touched
 	feed          *Feed
 	number        int
 	ks            *keyspace.Keyspace
-	stopObserving func() // ends the observation of ks
-	commands      []byte // that the feed does not have yet
-	inSaga        bool   // they are those of a saga by messages
+	stopObserving func() // unregisters Touched as an observer of ks
+	commands      []byte // not yet added to the feed
+	inSaga        bool   // the commands belong to a message-based saga
 	sagas         map[Saga]bool
-	undoing       bool // changes since the last entry may be those that undo others
+	undoing       bool // changes since the last entry may be part of a rollback
 }
 
-// Shard begins to follow the data of a shard. No saga may have changed it that has not ended. Close must follow.
+// Shard starts observing the data of a shard, which must have no uncommitted saga changes. The caller must close the
+// result.
 func (f *Feed) Shard(number int, ks *keyspace.Keyspace) *Shard {
 	s := &Shard{feed: f, number: number, ks: ks, sagas: map[Saga]bool{}}
 	s.stopObserving = ks.Observe(&s.Touched)
 	return s
 }
 
-// Close stops following the data.
+// Close stops observing the data.
 func (s *Shard) Close() { s.stopObserving() }
 
 // Break breaks the node's feed.
 func (s *Shard) Break(cause error) { s.feed.Break(cause) }
 
-// Add adds a command. If a journal undoes the change that was just made, the command is dropped.
+// Add adds a command for the change that was just made. If a journal rolls that change back, the command is dropped.
 func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	c, at := command{flag: flag, db: db, shard: s.number, number: s.feed.lastNumber.Add(1)}, len(s.commands)
 	s.commands = c.append(s.commands, name, args)
@@ -47,13 +48,13 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	}
 }
 
-// Gone adds the removal of a key that has expired or was evicted.
+// AddRemoval adds a DEL for a key that has expired or been evicted.
 func (s *Shard) AddRemoval(k *keyspace.Key) {
 	s.Count, s.Expired = s.Count-1, s.Expired+1
 	s.Add(removal, k.DB, "DEL", k.Name)
 }
 
-// Told says that the commands which were added tell all changes so far.
+// MarkPropagated records that the commands added so far cover all changes so far.
 func (s *Shard) MarkPropagated() {
 	if s.Count > 0 && !s.inSaga && s.ks.Journaling() {
 		s.ks.AddUndo(func() { s.undoing = true })
@@ -61,7 +62,7 @@ func (s *Shard) MarkPropagated() {
 	s.Touched = Touched{}
 }
 
-// Check breaks the feed if something has changed since Told.
+// CheckPropagated breaks the feed if anything has changed since MarkPropagated.
 func (s *Shard) CheckPropagated() {
 	if s.Count > 0 && !s.undoing {
 		s.Break(ErrUnpropagated)
@@ -69,14 +70,14 @@ func (s *Shard) CheckPropagated() {
 	s.Touched, s.undoing = Touched{}, false
 }
 
-// Done gives the commands so far to the feed, as one transaction.
+// Flush adds the collected commands to the feed as one transaction.
 func (s *Shard) Flush() {
 	if s.CheckPropagated(); len(s.commands) > 0 {
 		s.feed.add(entryChanges, Saga{}, s.drain())
 	}
 }
 
-// cut removes the commands so far, and returns them. They are valid until the next Add.
+// drain removes and returns the collected commands. They are valid until the next Add.
 func (s *Shard) drain() []byte {
 	commands := s.commands
 	if s.commands = commands[:0]; cap(commands) > maxReusedCommandBytes {
@@ -85,7 +86,7 @@ func (s *Shard) drain() []byte {
 	return commands
 }
 
-// Together is Done for an inline transaction over several shards.
+// FlushCombined is Shard.Flush for an inline transaction that spans several shards.
 func FlushCombined(shards []*Shard) {
 	first := shards[0]
 	for _, s := range shards[1:] {
@@ -94,13 +95,14 @@ func FlushCombined(shards []*Shard) {
 	first.Flush()
 }
 
-// Begin attributes commands to a saga by messages, until Ran.
+// BeginSagaTask attributes subsequent commands to a message-based saga, until EndSagaTask.
 func (s *Shard) BeginSagaTask() {
 	s.Flush()
 	s.inSaga = true
 }
 
-// Ran gives the feed the commands since Begin. reads tells that the saga only reads, on all shards.
+// EndSagaTask adds the commands since BeginSagaTask to the feed. readOnly means that the saga only reads, on all
+// shards.
 func (s *Shard) EndSagaTask(id Saga, readOnly bool) {
 	if s.inSaga = false; len(s.commands) > 0 || !readOnly {
 		s.sagas[id] = true
@@ -108,7 +110,8 @@ func (s *Shard) EndSagaTask(id Saga, readOnly bool) {
 	}
 }
 
-// End tells that a saga has committed on the shard, or was undone. Its keys are still locked.
+// EndSaga records that a saga has committed or rolled back on the shard. It is called while the saga's keys are still
+// locked.
 func (s *Shard) EndSaga(id Saga, commit bool) {
 	kind := entryCommitted
 	if !commit {

@@ -6,12 +6,12 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Touched notes what a command changes. It is a keyspace.Observer.
+// Touched records what a command changes. It implements keyspace.Observer.
 type Touched struct {
-	Count     int    // of changes
-	Expired   uint64 // keys, which are not in Count
+	Count     int    // number of changes
+	Expired   uint64 // number of expired keys, which Count excludes
 	Databases bool   // whole databases have changed
-	// Detailed makes it note Keys and Parts too. A key may be there more than once.
+	// Detailed enables recording of Keys and Parts. A key may be listed more than once.
 	Detailed bool
 	Keys     []keyspace.Key
 	Parts    []Part

@@ -10,12 +10,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-var errSomeShards = errors.New("databases were emptied on some shards only")
+var errSomeShards = errors.New("databases were flushed or swapped on only some of the shards")
 
-// writer writes transactions as a redis-server does for its replicas.
+// writer encodes transactions the way a redis-server does in its replication stream.
 type writer struct {
 	shards int
-	db     int // that the stream has selected, -1: none
+	db     int // the database selected in the stream, or -1
 	stream []byte
 	err    error
 }
@@ -43,11 +43,12 @@ func (w *writer) selectDB(db uint8) {
 	}
 }
 
-// order sorts the commands of a transaction, and keeps one of each command about whole databases. Those divide the
-// transaction into phases. Within a phase, commands of different nodes are on different keys, so their order has no effect.
+// sortCommands sorts the commands of a transaction and keeps a single instance of each AllShards command. Those
+// commands divide the transaction into phases. Within a phase, commands from different nodes affect different keys, so
+// their relative order does not matter.
 func (w *writer) sortCommands(list []command) []command {
 	if slices.ContainsFunc(list, func(c command) bool { return c.flag == AllShards }) {
-		counts := map[int]int{} // by shard
+		counts := map[int]int{} // AllShards commands seen, by shard
 		for i := range list {
 			c := &list[i]
 			if c.phase = 2 * counts[c.shard]; c.flag == AllShards {
@@ -68,10 +69,11 @@ func (w *writer) sortCommands(list []command) []command {
 	return list
 }
 
-// maxJoined is how many commands become one at most.
+// maxMerged is the maximum number of commands that are merged into one.
 const maxMerged = 1 << 16
 
-// join makes one command of those in a row that are steps of one, as MSET and DEL have a step for each key.
+// mergeCommands merges runs of Mergeable commands. They arise because commands such as MSET and DEL run one step per
+// key.
 func mergeCommands(list []command) []command {
 	merged := list[:0]
 	for len(list) > 0 {
@@ -96,7 +98,7 @@ func mergeCommands(list []command) []command {
 	return merged
 }
 
-// split returns the name of a command, the number of its arguments, and these in RESP.
+// split returns the name of an encoded command, its number of arguments, and the arguments in RESP.
 func split(text []byte) (name []byte, count int, args []byte) {
 	all, rest := reply.Parse(text)
 	first, args := reply.Parse(rest)

@@ -5,44 +5,44 @@ import (
 	"github.com/troupedb/troupe/shard/data/rng"
 )
 
-// A record's clock has 24 bits. They are the second of the last access or, with an LFU policy, as in Redis, the
-// minute at which the counter was last aged (16 bits) and a logarithmic counter of accesses (8 bits).
+// Each record has a 24-bit access clock. It holds the second of the last access or, under an LFU policy, the minute at
+// which the counter last decayed (16 bits) and a logarithmic access counter (8 bits), as in Redis.
 const (
 	lfuCounterBits = 8
 	lfuCounterMax  = 1<<lfuCounterBits - 1
 	lfuMinuteMask  = 1<<16 - 1
-	// lfuInitial is a new key's counter, so that it is not the next to be evicted.
+	// lfuInitial is the counter of a new key. It is above zero so that the key is not the next to be evicted.
 	lfuInitial = 5
 
 	msPerSecond = 1000
 	msPerMinute = 60 * msPerSecond
 )
 
-// Aging is how access clocks count.
+// AccessPolicy configures how access clocks are maintained.
 type AccessPolicy struct {
-	LFU bool // they hold frequencies of use, else times of accesses
-	// LogFactor is how slowly counters saturate: 10 does at about a million uses.
+	LFU bool // clocks hold access frequencies instead of access times
+	// LogFactor controls how slowly counters grow. With 10, a counter saturates after about a million accesses.
 	LogFactor int
-	// DecayMinutes is after how many minutes without use a counter loses one, 0: never.
+	// DecayMinutes is the number of idle minutes after which a counter is decremented. Zero disables decay.
 	DecayMinutes int
-	// NoExpiry keeps keys whose time has come: the cluster follows a master, which says when they go.
+	// NoExpiry keeps expired keys. It is set while the cluster follows an upstream server, which decides when keys are
+	// deleted.
 	NoExpiry bool
 }
 
-// DefaultAging returns Redis's defaults.
+// DefaultAccessPolicy returns Redis's defaults.
 func DefaultAccessPolicy() AccessPolicy { return AccessPolicy{LogFactor: 10, DecayMinutes: 1} }
 
-// SetAging sets how clocks count. As in Redis, present clocks are misread at first after a change of LFU.
+// SetAccessPolicy sets the access policy. As in Redis, existing clocks are misinterpreted for a while after switching
+// to or from LFU.
 func (ks *Keyspace) SetAccessPolicy(a AccessPolicy) { ks.accessPolicy = a }
 
-// IdleSeconds returns how long ago the record was last accessed, in seconds. It
-// has no meaning under LFU.
+// IdleSeconds returns the number of seconds since the record was last accessed. The result is meaningless under LFU.
 func (ks *Keyspace) IdleSeconds(r data.Ref) int64 {
 	return int64((ks.clock - ks.Arena.Clock(r)) & data.ClockMask)
 }
 
-// Frequency returns the record's aged counter of uses, 0 to 255. It has a
-// meaning only under LFU.
+// Frequency returns the record's access counter after decay, from 0 to 255. It is meaningful only under LFU.
 func (ks *Keyspace) Frequency(r data.Ref) uint8 {
 	clock := ks.Arena.Clock(r)
 	counter := clock & lfuCounterMax
@@ -62,8 +62,7 @@ func (ks *Keyspace) newClock() uint32 {
 	return ks.clock
 }
 
-// countUse ages the record's counter and adds one with a probability that falls
-// as the counter grows.
+// countUse decays the record's counter and then increments it with a probability that falls as the counter grows.
 func (ks *Keyspace) countUse(r data.Ref) {
 	counter := uint32(ks.Frequency(r))
 	if counter < lfuCounterMax {

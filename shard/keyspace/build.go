@@ -6,13 +6,13 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Operations for values that come from elsewhere, as from a file.
+// This file builds operations for values that come from outside Troupe, such as from an RDB file.
 
-// Entry is a key whose value comes from elsewhere. Its methods append operations, which an Import into
-// the key's shard carries out.
+// Entry is a key whose value comes from an external source. Its methods append operations that an Import applies to the
+// key's shard.
 type Entry struct {
 	Name   []byte
-	Expiry int64  // Unix milliseconds, 0: none
+	Expiry int64  // Unix milliseconds, or 0 for none
 	Clock  uint32 // see IdleClock and FrequencyClock
 	DB     uint8
 }
@@ -24,28 +24,28 @@ func (e *Entry) appendHeader(ops []byte, op, form byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(ops, uint64(e.Expiry)), uint64(e.Clock))
 }
 
-// AppendInt makes the value a string that is kept as an integer.
+// AppendInt appends an operation that sets the key to an integer-encoded string.
 func (e *Entry) AppendInt(ops []byte, n int64) []byte {
 	return binary.LittleEndian.AppendUint64(append(e.put(ops, tag(String, Int)), intBytes+1), uint64(n))
 }
 
-// AppendString makes val the value, which is no integer.
+// AppendString appends an operation that sets the key to val, which must not be an integer.
 func (e *Entry) AppendString(ops, val []byte) []byte {
 	return appendText(e.put(ops, tag(String, Raw)), val)
 }
 
-// AppendPacked makes the value a small collection: a listpack or an intset.
+// AppendPacked appends an operation that sets the key to a small collection: a listpack or an intset.
 func (e *Entry) AppendPacked(ops []byte, kind Kind, content []byte) []byte {
 	return appendText(e.put(ops, tag(kind, formPacked)), content)
 }
 
-// AppendLarge makes the value a large one without elements, or an empty string. AppendPart, AppendElement
-// and AppendItem then add to it. fill is of a list.
+// AppendLarge appends an operation that sets the key to an empty large value or an empty string. AppendBytes,
+// AppendElement and AppendItem then add to it. fill applies only to lists.
 func (e *Entry) AppendLarge(ops []byte, kind Kind, fill int) []byte {
 	return e.open(ops, kind, fill, 1)
 }
 
-// AppendMore goes on with a value that AppendLarge has begun, in operations for another Import.
+// AppendMore appends an operation that reopens a value started by AppendLarge, so that another Import can continue it.
 func (e *Entry) AppendMore(ops []byte, kind Kind, fill int) []byte { return e.open(ops, kind, fill, 0) }
 
 func (e *Entry) open(ops []byte, kind Kind, fill int, fresh byte) []byte {
@@ -60,29 +60,30 @@ func (e *Entry) open(ops []byte, kind Kind, fill int, fresh byte) []byte {
 	return ops
 }
 
-// AppendPart adds bytes to a string, which has that many.
+// AppendBytes appends an operation that extends the open string, whose current length is offset.
 func AppendBytes(ops []byte, offset int, part []byte) []byte {
 	return appendText(binary.AppendUvarint(append(ops, opBytes), uint64(offset)), part)
 }
 
-// AppendElement adds an element to a table, or changes it.
+// AppendElement appends an operation that sets an element of the open table.
 func AppendElement(ops, name, val []byte) []byte {
 	return appendText(appendText(append(ops, opElement), name), val)
 }
 
-// AppendItem adds an element at the end of a list.
+// AppendItem appends an operation that adds an element to the end of the open list.
 func AppendItem(ops, text []byte) []byte { return appendText(append(ops, opItem), text) }
 
-// AppendCount makes the Import fail unless the table has n elements: with fewer, one came twice.
+// AppendCount appends an operation that makes the Import fail unless the open table has n elements. A smaller count
+// reveals a duplicate.
 func AppendCount(ops []byte, n int) []byte {
 	return binary.AppendUvarint(append(ops, opCount), uint64(n))
 }
 
-// IdleClock returns the clock of a key that was last accessed so many seconds before now, which is in Unix
+// IdleClock returns the access clock of a key that has been idle for the given number of seconds. now is in Unix
 // milliseconds.
 func IdleClock(now, idle int64) uint32 { return uint32(now/msPerSecond-idle) & data.ClockMask }
 
-// FrequencyClock returns the clock of a key with this frequency, see Frequency. NewFrequency is a new key's.
+// FrequencyClock returns the access clock of a key with the given frequency; see Keyspace.Frequency and NewFrequency.
 func FrequencyClock(now int64, frequency uint8) uint32 {
 	return uint32(now/msPerMinute)&lfuMinuteMask<<lfuCounterBits | uint32(frequency)
 }

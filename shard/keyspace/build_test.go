@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// TestUndoOfWhatIsMadeAndFilled: the elements of a value that a saga has made go with it, and once it is there to
-// stay, changes of them are undone one by one.
+// TestRollbackOfCreatedValue verifies that rolling back the creation of a value removes its elements with it, and that
+// once the value is committed, changes to its elements are rolled back individually.
 func TestRollbackOfCreatedValue(t *testing.T) {
 	ks := keyspace.New(0, 1<<14, 1)
 	defer ks.Close()
@@ -44,15 +44,15 @@ func TestRollbackOfCreatedValue(t *testing.T) {
 	}
 	under(ks.Rollback, fill, more)
 	if got := get("a"); got != "no key" {
-		t.Errorf("a is %s after the saga that made it was undone", got)
+		t.Errorf("a = %s after the saga that created it was rolled back", got)
 	}
 	under(ks.Commit, fill)
 	under(ks.Rollback, more)
 	if a, c := get("a"), get("c"); a != "1" || c != "" {
-		t.Errorf("a is %q and c %q, want 1 and nothing", a, c)
+		t.Errorf("a = %q and c = %q, want 1 and no value", a, c)
 	}
 	under(ks.Rollback, fill[:len(fill):len(fill)], more)
 	if a, b := get("a"), get("b"); a != "1" || b != "2" {
-		t.Errorf("a is %q and b %q, want what was there before", a, b)
+		t.Errorf("a = %q and b = %q, want the previous values", a, b)
 	}
 }

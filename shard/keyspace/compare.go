@@ -7,27 +7,27 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Difference describes how a key differs between ks and a copy of it with the same slots and seed, "": it does
-// not. It ignores the time of the last access. Of values with more than limit elements, or bytes, it compares
-// the length only.
+// Difference describes how a key differs between ks and other, a copy with the same slots and seed. It returns "" if
+// there is no difference. Access clocks are ignored, and values with more than limit elements or bytes are compared
+// only by length.
 func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 	a, b := ks.lookup(k), other.lookup(k)
 	switch {
 	case a == 0 && b == 0:
 		return ""
 	case a == 0 || b == 0:
-		return fmt.Sprintf("key %d %q: there %v, in the copy %v", k.DB, k.Name, a != 0, b != 0)
+		return fmt.Sprintf("key %d %q: exists is %v, but %v in the copy", k.DB, k.Name, a != 0, b != 0)
 	case ks.Expiry(a) != other.Expiry(b):
-		return fmt.Sprintf("key %d %q: expires at %d, in the copy at %d", k.DB, k.Name, ks.Expiry(a), other.Expiry(b))
+		return fmt.Sprintf("key %d %q: expires at %d, but at %d in the copy", k.DB, k.Name, ks.Expiry(a), other.Expiry(b))
 	case ks.Arena.Tag(a) != other.Arena.Tag(b):
-		return fmt.Sprintf("key %d %q: kept as %#x, in the copy as %#x", k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
+		return fmt.Sprintf("key %d %q: tag is %#x, but %#x in the copy", k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
 	case ks.length(a) != other.length(b), ks.length(a) <= limit && !ks.sameValue(other, a, b):
-		return fmt.Sprintf("key %d %q: another %v in the copy", k.DB, k.Name, ks.Kind(a))
+		return fmt.Sprintf("key %d %q: the %v differs in the copy", k.DB, k.Name, ks.Kind(a))
 	}
 	return ""
 }
 
-// length returns how many elements, or bytes, a value has.
+// length returns the number of elements in a large value, or the number of bytes in any other.
 func (ks *Keyspace) length(r data.Ref) int {
 	if o := ks.Object(r); o != nil {
 		return o.Len()
@@ -59,7 +59,7 @@ func sameList(a, b ListObject) bool {
 	if a.Len() != b.Len() || a.Fill() != b.Fill() {
 		return false
 	}
-	var all []byte // a list is looked at from its first element
+	var all []byte // buffered, because lists can only be iterated with a callback
 	a.Items(0, func(text []byte) bool {
 		all = appendText(all, text)
 		return true
@@ -75,14 +75,14 @@ func sameList(a, b ListObject) bool {
 	return len(all) == 0
 }
 
-// Differences returns the first Difference of any key.
+// Differences compares all keys and returns the first difference, or "" if there is none. See Difference.
 func (ks *Keyspace) Differences(other *Keyspace, limit int) string {
 	for db := range ks.dbs {
 		if a, b := ks.Len(db), other.Len(db); a != b {
-			return fmt.Sprintf("database %d: %d keys, in the copy %d", db, a, b)
+			return fmt.Sprintf("database %d: %d keys, but %d in the copy", db, a, b)
 		}
 		if a, b := ks.Volatile(db), other.Volatile(db); a != b {
-			return fmt.Sprintf("database %d: %d keys that expire, in the copy %d", db, a, b)
+			return fmt.Sprintf("database %d: %d keys with an expiry, but %d in the copy", db, a, b)
 		}
 		for _, k := range ks.allKeys(db) {
 			if d := ks.Difference(other, &k, limit); d != "" {

@@ -2,7 +2,7 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// counters count since the last ResetCounters.
+// counters holds the counts since the last ResetCounters.
 type counters struct{ hits, misses, expired, evicted, collected uint64 }
 
 func (ks *Keyspace) countLookup(r data.Ref) {
@@ -13,16 +13,17 @@ func (ks *Keyspace) countLookup(r data.Ref) {
 	}
 }
 
-// Uncount takes back the last lookup, which has found its key, as the command begins again.
+// UncountHit removes the last hit from the counters. It is used when a command is restarted and would count its lookup
+// twice.
 func (ks *Keyspace) UncountHit() { ks.hits-- }
 
-// Lookups returns how many keys Find has counted as found and as not found.
+// Lookups returns the number of hits and misses that Find has counted.
 func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.hits, ks.misses }
 
-// EvictedTotal returns how many keys were evicted.
+// EvictedTotal returns the number of keys that have been evicted.
 func (c *counters) EvictedTotal() uint64 { return c.evicted }
 
-// Counters are the cumulative counters of one or more keyspaces. They are indexed by the constants below.
+// Counters holds the cumulative counters of one or more keyspaces, indexed by the constants below.
 type Counters [5]uint64
 
 // The indexes of Counters.
@@ -34,7 +35,7 @@ const (
 	CountCollected // large values, and keys of flushed databases, that Collect has freed
 )
 
-// Plus returns the sum of each counter.
+// Plus returns the element-wise sum of c and other.
 func (c Counters) Plus(other Counters) Counters {
 	for i := range c {
 		c[i] += other[i]
@@ -42,7 +43,7 @@ func (c Counters) Plus(other Counters) Counters {
 	return c
 }
 
-// Min returns the smaller value of each counter.
+// Min returns the element-wise minimum of c and other.
 func (c Counters) Min(other Counters) Counters {
 	for i := range c {
 		c[i] = min(c[i], other[i])
@@ -50,7 +51,7 @@ func (c Counters) Min(other Counters) Counters {
 	return c
 }
 
-// Max returns the larger value of each counter.
+// Max returns the element-wise maximum of c and other.
 func (c Counters) Max(other Counters) Counters {
 	for i := range c {
 		c[i] = max(c[i], other[i])
@@ -68,5 +69,5 @@ func (c *counters) Counters() Counters {
 // InheritCounters makes ks continue the counters of the keyspace that it replaces.
 func (ks *Keyspace) InheritCounters(replaced *Keyspace) { ks.counters = replaced.counters }
 
-// ResetCounters sets ExpiredTotal, EvictedTotal and Lookups to zero.
+// ResetCounters sets all counters to zero.
 func (ks *Keyspace) ResetCounters() { ks.counters = counters{} }

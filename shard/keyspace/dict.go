@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Dict is a large hash or set: a table of records, each with a field and its value, or with a member.
+// Dict is a large hash or set. It is a table of records, each of which holds either a field and its value, or a member.
 type Dict struct {
 	Link
 	ks    *Keyspace
@@ -16,7 +16,7 @@ type Dict struct {
 
 var _ TableObject = (*Dict)(nil)
 
-// NewDict returns an empty hash or set whose memory is in ks.
+// NewDict returns an empty hash or set that allocates from the arena of ks.
 func NewDict(ks *Keyspace, kind Kind) *Dict {
 	d := &Dict{ks: ks, kind: kind}
 	ks.SetHeapBytes(&d.Link, data.HeapSize(unsafe.Sizeof(*d)))
@@ -32,7 +32,7 @@ func (*Dict) Encoding() string { return "hashtable" }
 // Len implements Object.
 func (d *Dict) Len() int { return d.table.Len() }
 
-// sampled is from how many records MemBytes estimates the memory of all.
+// memSampleSize is the number of records from which MemBytes extrapolates.
 const memSampleSize = 64
 
 // MemBytes implements Object. Like Redis, it estimates the size of the records from the first ones.
@@ -46,7 +46,7 @@ func (d *Dict) MemBytes() int64 {
 	return int64(unsafe.Sizeof(*d)) + d.table.MemBytes() + bytes*int64(d.table.Len())/max(seen, 1)
 }
 
-// Get returns an element's value, a view that is valid until the next change.
+// Get returns an element's value as a view that is valid until the next change.
 func (d *Dict) Get(name []byte) (val []byte, ok bool) {
 	r := d.table.Find(d.ks.Arena, d.ks.HashOf(name), name)
 	if r == 0 {
@@ -55,15 +55,15 @@ func (d *Dict) Get(name []byte) (val []byte, ok bool) {
 	return d.ks.Arena.Val(r), true
 }
 
-// Record returns the name and the value in a record of the table, as views.
+// Record returns views of the name and the value in a record of the table.
 func (d *Dict) Record(r data.Ref) (name, val []byte) { return d.ks.Arena.Key(r), d.ks.Arena.Val(r) }
 
-// Each calls f with all elements until f returns false. f must not change the Dict.
+// Each calls f for each element until f returns false. f must not modify the Dict.
 func (d *Dict) Each(f func(name, val []byte) bool) {
 	d.table.Each(func(r data.Ref) bool { return f(d.Record(r)) })
 }
 
-// Fill is Add for a Dict that no key has yet, without a report of the change.
+// AddUnobserved is like Add, but does not report the change. It is for a Dict that is not stored under a key yet.
 func (d *Dict) AddUnobserved(name, val []byte) (added bool) {
 	sum := d.ks.HashOf(name)
 	if d.table.Find(d.ks.Arena, sum, name) != 0 {
@@ -73,7 +73,7 @@ func (d *Dict) AddUnobserved(name, val []byte) (added bool) {
 	return true
 }
 
-// Add adds an element; false: it exists already, and nothing changes.
+// Add adds an element. If the element already exists, it changes nothing and returns false.
 func (d *Dict) Add(name, val []byte) (added bool) {
 	sum := d.ks.HashOf(name)
 	if d.table.Find(d.ks.Arena, sum, name) != 0 {
@@ -84,8 +84,8 @@ func (d *Dict) Add(name, val []byte) (added bool) {
 	return true
 }
 
-// Set gives an element a value and tells whether it is new. An existing value of
-// about the same length is overwritten in place.
+// Set sets the value of an element and reports whether the element is new. An existing value of about the same length
+// is overwritten in place.
 func (d *Dict) Set(name, val []byte) (created bool) {
 	a, sum := d.ks.Arena, d.ks.HashOf(name)
 	r := d.table.Find(a, sum, name)
@@ -100,13 +100,13 @@ func (d *Dict) Set(name, val []byte) (created bool) {
 	return false
 }
 
-// add adds an element that does not exist. Its record's tag is not used.
+// add inserts an element that does not exist yet. The tag of its record is unused.
 func (d *Dict) add(sum uint64, name, val []byte) {
 	r := d.ks.Arena.AllocVal(0, name, val, 0)
 	d.table.Insert(d.ks.Arena, d.ks.hash, sum, r)
 }
 
-// Delete removes an element and tells whether it existed.
+// Delete removes an element and reports whether it existed.
 func (d *Dict) Delete(name []byte) bool {
 	sum := d.ks.HashOf(name)
 	r := d.table.Find(d.ks.Arena, sum, name)
@@ -140,10 +140,10 @@ func (d *Dict) Release(n int) bool {
 	return d.table.Len() == 0
 }
 
-// Table implements Tabled.
+// Table implements TableObject.
 func (d *Dict) Table() *data.Table { return &d.table }
 
-// Put implements Tabled: members of a set have no value.
+// Put implements TableObject. It rejects a set member that has a value.
 func (d *Dict) Put(name, val []byte) bool {
 	if d.kind == Set && len(val) > 0 {
 		return false
@@ -152,5 +152,5 @@ func (d *Dict) Put(name, val []byte) bool {
 	return true
 }
 
-// Drop implements Tabled.
+// Drop implements TableObject.
 func (d *Dict) Drop(name []byte) { d.Delete(name) }

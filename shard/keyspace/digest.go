@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// digestKeys and digestElements are up to how many keys of a slot, and elements of a value, are in a Digest. Of more only
-	// their number is.
+	// A slot with more than digestKeys keys, or a value with more than digestElements elements, contributes only its
+	// count to a Digest.
 	digestKeys     = 4096
 	digestElements = 256
-	// digestBytes is how many bytes of a string are in it.
+	// digestBytes is the length of the prefix of a string that contributes to a Digest.
 	digestBytes = 64 << 10
 )
 
-// Digest returns a number that is the same for equal keyspaces with the same seed, and most likely another one if they differ
-// in a slot: see Difference. It takes less than a millisecond or so.
+// Digest returns a checksum of one slot. It is equal for equal keyspaces with the same seed, and very likely different
+// if they differ in that slot; see Difference. It takes about a millisecond at most.
 func (ks *Keyspace) Digest(slot int) (sum uint64) {
 	for db := range ks.dbs {
 		if ks.dbs[db].tables == nil {

@@ -1,10 +1,12 @@
-// Package keyspace has the keys of one shard: 16 databases of slot tables over one arena, expiry
-// times and their index, large values, and the journals that undo changes.
+// Package keyspace stores the keys of one shard. A Keyspace has 16 databases, each with one hash table per slot and an
+// index of expiring keys, all allocated from one arena. A Journal undoes changes, and an Observer, such as a Recorder,
+// is notified of them.
 //
-// A string or a small collection is in its key's record. Any other value is an Object, whose
-// number is in the record. Time, hashing seed and random numbers come from outside, so the same
-// calls make the same keyspace on every replica. No caller sees an expired key; its memory is
-// freed at the next access or by ExpireSome. Large values and databases are freed in bounded
-// pieces, by Collect. They are copied in bounded pieces too, by Walk and Import, while the shard
-// serves.
+// Strings and small collections are stored in their key's record. Any other value is an Object, and the record holds
+// its number. Time, the hash seed and random numbers are supplied by the caller, so the same calls produce the same
+// keyspace on every replica.
+//
+// Callers never see an expired key; its memory is freed on the next access or by ExpireSome. Collect frees large values
+// and flushed databases incrementally. SnapshotScan and Import copy a keyspace incrementally too, while the shard keeps
+// serving.
 package keyspace

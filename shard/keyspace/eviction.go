@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Policy is a maxmemory-policy: which keys are evicted first.
+// Policy is a maxmemory-policy, which determines the keys that are evicted first.
 type Policy uint8
 
 // The policies.
@@ -23,27 +23,27 @@ const (
 	VolatileTTL
 )
 
-// policyNames are those of CONFIG.
+// policyNames holds the names that CONFIG uses for the policies.
 var policyNames = [...]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
 
 func (p Policy) String() string { return policyNames[p] }
 
-// ParsePolicy returns the policy of this name, which must be one.
+// ParsePolicy returns the policy with the given name, which must be valid.
 func ParsePolicy(name string) Policy { return Policy(slices.Index(policyNames[:], name)) }
 
-// LFU tells whether access clocks hold frequencies of use.
+// LFU reports whether access clocks hold access frequencies under p.
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 
-// Clocked tells whether access clocks say which keys are evicted first.
+// UsesAccessClock reports whether p ranks keys by their access clocks.
 func (p Policy) UsesAccessClock() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU }
 
-// Random tells whether no key is better to evict than another.
+// Random reports whether p evicts keys at random.
 func (p Policy) Random() bool { return p == AllKeysRandom || p == VolatileRandom }
 
-// volatile tells whether only keys with an expiry are evicted.
+// volatile reports whether p evicts only keys that have an expiry.
 func (p Policy) volatile() bool { return p >= VolatileLRU }
 
-// Evictable returns how many keys the policy may evict.
+// Evictable returns the number of keys that p may evict.
 func (ks *Keyspace) Evictable(p Policy) (n int) {
 	for i := range ks.dbs {
 		n += ks.dbs[i].evictable(p)
@@ -61,18 +61,18 @@ func (d *db) evictable(p Policy) int {
 	return d.keys
 }
 
-// maxSampled is how many keys one Sample looks at, at most.
+// maxSampled is the maximum number of keys that one call of Sample examines.
 const maxSampled = 64
 
-// Sample calls f with about n keys of all databases that the policy may evict, each about as likely as another, and
-// with how good each is to evict: the greater score, the better. next returns random numbers.
+// Sample calls f for about n keys, chosen roughly uniformly from the keys in all databases that p may evict. Keys with
+// higher scores should be evicted first. next supplies random numbers.
 func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r data.Ref, score uint64)) {
 	all := ks.Evictable(p)
 	if all == 0 {
 		return
 	}
-	// Keys that stand side by side in a table share cache lines there. Nobody has put them together, as the hash
-	// function has a seed.
+	// Adjacent keys in a table share cache lines, so they are cheap to sample together. They are still a fair sample,
+	// because the hash function is seeded.
 	var found [maxSampled]data.Ref
 	if n = min(n, maxSampled); p.Random() {
 		n = 1
@@ -94,7 +94,7 @@ func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r
 	}
 }
 
-// drawDB returns the database of the key with this number.
+// pickDB returns the database that contains the evictable key with index at.
 func (ks *Keyspace) pickDB(p Policy, at int) (int, *db) {
 	for i := range ks.dbs {
 		d := &ks.dbs[i]
@@ -107,7 +107,7 @@ func (ks *Keyspace) pickDB(p Policy, at int) (int, *db) {
 	panic("keyspace: fewer keys than counted")
 }
 
-// score is how good a key is to evict.
+// evictionScore ranks a key for eviction. Keys with higher scores are evicted first.
 func (ks *Keyspace) evictionScore(p Policy, r data.Ref) uint64 {
 	switch {
 	case p.LFU():
@@ -120,13 +120,14 @@ func (ks *Keyspace) evictionScore(p Policy, r data.Ref) uint64 {
 	return uint64(ks.IdleSeconds(r))
 }
 
-// shares are how many keys the slots of a database have, so that one can be drawn.
+// slotWeights caches the key counts of a database's slots, for choosing a slot at random.
 type slotWeights struct {
-	cumulative []uint32 // in the slot and all before it
-	drawsLeft  int      // how often to draw until they are counted again
+	cumulative []uint32 // running total of keys, by slot
+	drawsLeft  int      // calls of pickTable until cumulative is rebuilt
 }
 
-// draw returns the table of a slot, each as often as it has keys, about. x is random. There must be a key.
+// pickTable returns the table of a random slot, weighted by its approximate number of keys. x is a random number. The
+// database must not be empty.
 func (d *db) pickTable(x uint64) *data.Table {
 	s := &d.slotWeights
 	if s.drawsLeft == 0 || s.cumulative[len(s.cumulative)-1] == 0 {
@@ -143,7 +144,7 @@ func (d *db) pickTable(x uint64) *data.Table {
 	return &d.tables[sort.Search(len(s.cumulative), func(i int) bool { return s.cumulative[i] > at })]
 }
 
-// Evict removes a key to make room, if its score is still as it was, or greater. It tells whether it did.
+// Evict removes a key if its score is still at least minScore, and reports whether it did.
 func (ks *Keyspace) Evict(p Policy, k *Key, minScore uint64) bool {
 	r := ks.Peek(k)
 	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || ks.evictionScore(p, r) < minScore {

@@ -2,8 +2,8 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// expire removes an expired key. With a journal it records that like any removal, as earlier entries may refer to the
-// key's object.
+// expire removes an expired key. The removal is journaled like any other, because earlier journal entries may refer to
+// the key's object.
 func (ks *Keyspace) expire(k *Key, r data.Ref) {
 	ks.Remove(k, r)
 	ks.expired++
@@ -12,11 +12,12 @@ func (ks *Keyspace) expire(k *Key, r data.Ref) {
 	}
 }
 
-// ExpiredTotal returns how many keys have expired so far.
+// ExpiredTotal returns the number of keys that have expired.
 func (ks *Keyspace) ExpiredTotal() uint64 { return ks.expired }
 
-// ExpireSome checks about n keys with an expiry, from where the last call stopped. It removes those that have
-// expired, and returns how many. It leaves out keys for which skip returns true, as a saga has locked them.
+// ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes those that
+// have expired and returns their number. It leaves keys for which skip returns true, such as those that a saga has
+// locked.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 	if ks.ActiveExpiryOff || ks.Paused || ks.accessPolicy.NoExpiry {
 		return 0
@@ -63,8 +64,8 @@ func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) 
 	return expired
 }
 
-// AverageTTL returns the mean time to live of a database's volatile keys in
-// milliseconds, of those that ExpireSome has looked at last: an estimate, as in Redis.
+// AverageTTL estimates the mean time to live of a database's volatile keys, in milliseconds. As in Redis, it is based
+// on a sample: the keys that ExpireSome checked last.
 func (ks *Keyspace) AverageTTL(db int) int64 {
 	if ks.dbs[db].volatile.Len() == 0 {
 		return 0
@@ -72,14 +73,14 @@ func (ks *Keyspace) AverageTTL(db int) int64 {
 	return ks.dbs[db].meanTTL
 }
 
-// EndBy makes Peek, Find and Due treat only keys as expired that had expired by then, until restore is called.
-// So a saga that reads its locked keys several times sees the same each time.
+// FreezeExpiry makes Peek, Find and IsExpired treat a key as expired only if it had expired by cutoff, until restore is
+// called. This gives a saga repeatable reads of its locked keys.
 func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
 	ks.expiryCutoff = min(cutoff, ks.now)
 	return func() { ks.expiryCutoff = ks.now }
 }
 
-// ScanExpiring is Scan that removes the expired keys which it passes. The caller has locked all keys.
+// ScanExpiring is like Scan, but removes the expired keys that it encounters. The caller must have locked all keys.
 func (ks *Keyspace) ScanExpiring(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	var due []Key
 	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {

@@ -5,11 +5,13 @@ import (
 	"slices"
 )
 
-// extracted is about how many bytes of operations Extract returns. They take a shard about a millisecond.
+// extractChunkBytes is the approximate size of the operations that Extract returns. Producing them takes about a
+// millisecond.
 const extractChunkBytes = 128 << 10
 
-// Extract returns operations that give a part of the large value of a key to another one, and the place of the next part, nil
-// after the last. The first place is nil. Nobody may change the value in between.
+// Extract returns operations that copy one part of the large value of the key from to the key to. Pass a nil cursor for
+// the first part, and then the returned next, which is nil after the last part. The value must not change between
+// calls.
 func (ks *Keyspace) Extract(from *Key, cursor []byte, to *Key) (ops, next []byte) {
 	in := newValueCursor(ks, from.clone(), ks.lookup(from))
 	if in.destKey = to; len(cursor) > 0 {

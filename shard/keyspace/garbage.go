@@ -2,14 +2,14 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// garbage is memory that Collect frees piece by piece.
+// garbage is memory that Collect frees incrementally.
 type garbage interface {
-	// Release frees up to n elements and tells whether nothing is left.
+	// Release frees up to n elements and reports whether everything has been freed.
 	Release(n int) bool
 }
 
-// promptElements is up to how many elements an object is freed at once. That is about as much work as an
-// ordinary command.
+// freeInlineElements is the number of elements up to which an object is freed immediately. That is about as much work
+// as an ordinary command.
 const freeInlineElements = 64
 
 func (ks *Keyspace) discardObject(o Object) {
@@ -18,10 +18,10 @@ func (ks *Keyspace) discardObject(o Object) {
 	}
 }
 
-// Garbage tells whether Collect has work.
+// HasGarbage reports whether Collect has anything to free.
 func (ks *Keyspace) HasGarbage() bool { return len(ks.garbage) > 0 }
 
-// GarbageLen returns how many large values wait to be freed.
+// GarbageLen returns the number of large values and flushed databases that are waiting to be freed.
 func (ks *Keyspace) GarbageLen() int { return len(ks.garbage) }
 
 // Collect frees up to n elements of deleted large values and databases.
@@ -33,7 +33,7 @@ func (ks *Keyspace) Collect(n int) {
 	g := ks.garbage[last]
 	ks.garbage[last] = nil
 	ks.garbage = ks.garbage[:last]
-	if !g.Release(n) { // which may have added garbage
+	if !g.Release(n) { // Release may itself add garbage
 		ks.garbage = append(ks.garbage, g)
 		return
 	}
@@ -44,7 +44,7 @@ func (ks *Keyspace) Collect(n int) {
 	}
 }
 
-// Flush empties a database and returns how many keys it had. Collect frees them later.
+// Flush empties database n and returns the number of keys that it had. Collect frees them later.
 func (ks *Keyspace) Flush(n int) (keys int) {
 	d := &ks.dbs[n]
 	if d.keys == 0 {
@@ -80,7 +80,7 @@ func (ks *Keyspace) Flush(n int) (keys int) {
 	return old.keys
 }
 
-// names returns all keys of a database.
+// allKeys returns all keys of a database.
 func (ks *Keyspace) allKeys(db int) []Key {
 	var names []Key
 	tables, all := ks.dbs[db].tables, ks.Len(db)
@@ -96,14 +96,13 @@ func (ks *Keyspace) allKeys(db int) []Key {
 	return names
 }
 
-// deadDB frees the records and objects of a flushed database. It is an Object
-// so that a journal can keep it.
+// flushedDB frees the records and objects of a flushed database. It implements Object so that a journal can retain it.
 type flushedDB struct {
 	Link
 	ks   *Keyspace
 	db   db
 	slot int
-	pos  uint64 // in the slot's table
+	pos  uint64 // scan position in the slot's table
 	refs []data.Ref
 }
 
@@ -112,11 +111,11 @@ func (*flushedDB) Encoding() string { return "" }
 func (d *flushedDB) Len() int       { return d.db.keys }
 func (*flushedDB) MemBytes() int64  { return 0 }
 
-// wholeSegments is from how many records on a table's Scan reads whole segments.
+// wholeSegmentScanSize is a count large enough to make data.Table.Scan read whole segments.
 const wholeSegmentScanSize = 512
 
-// Release frees the records and objects of the tables, segment by segment. Scan needs the keys of a
-// segment's records, so they are freed after it.
+// Release frees the records and objects of the tables, one segment at a time. Scan needs the keys of a segment's
+// records, so they are freed only after it returns.
 func (d *flushedDB) Release(n int) bool {
 	d.db.volatile.Clear(d.ks.Arena)
 	for n = max(n, wholeSegmentScanSize); n > 0 && d.slot < len(d.db.tables); {

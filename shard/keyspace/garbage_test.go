@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// TestFlushFreesLargeValues: what a flushed database finds to free is freed too,
-// though it is found while the database itself is being freed.
+// TestFlushFreesLargeValues verifies that the large values of a flushed database are freed, even though they are
+// discovered only while the database itself is being freed.
 func TestFlushFreesLargeValues(t *testing.T) {
 	ks := newKeyspace(t)
 	large := make([]*box, 5)
@@ -22,11 +22,11 @@ func TestFlushFreesLargeValues(t *testing.T) {
 		ks.Collect(300)
 	}
 	if ks.HasGarbage() {
-		t.Error("garbage is left")
+		t.Error("garbage remains")
 	}
 	for i, b := range large {
 		if b.size != 0 {
-			t.Errorf("value %d keeps %d of 1000 elements", i, b.size)
+			t.Errorf("value %d still has %d of 1000 elements", i, b.size)
 		}
 	}
 }

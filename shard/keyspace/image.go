@@ -2,16 +2,16 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// An image is the encoded value of a key, for another shard or another key: one byte for kind and form, and the
-// content as in operations.
+// An image is the encoded value of a key, used to copy it to another key or shard. It consists of one byte for kind and
+// form, followed by the content in the same encoding as in operations.
 
-// AppendImage appends the image of the value in record r.
+// AppendImage appends the image of the value in record r to dst.
 func (ks *Keyspace) AppendImage(dst []byte, r data.Ref) []byte {
 	return ks.appendContent(append(dst, ks.form(r)), r)
 }
 
-// PutImage sets the key to the value of an image, of which it keeps no part. It panics if the image is
-// malformed, as all images come from this program.
+// PutImage sets the key to the value in image, which it does not retain. It panics if the image is malformed, because
+// all images are produced by Troupe itself.
 func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64) {
 	m := Import{ks: ks, makers: makers, in: opReader{rest: image[1:]}}
 	a, ok := formOf(image[0])
@@ -21,12 +21,13 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 		content = m.in.text()
 	}
 	if !ok || m.putValue(k, a, content) == 0 || len(m.in.rest) > 0 {
-		panic("keyspace: a malformed image")
+		panic("keyspace: malformed image")
 	}
 }
 
-// AppendSmall appends the image of a key's value, nothing if there is none, and returns its expiry. It changes nothing, even if
-// that is over. ok is false if the value is not in the key's record, or has more than most bytes.
+// AppendSmallImage appends the image of a key's value to dst and returns the key's expiry. It appends nothing if the
+// key does not exist, and does not remove the key if it has expired. ok is false if the value is an Object or is larger
+// than maxBytes.
 func AppendSmallImage(dst []byte, ks *Keyspace, k *Key, maxBytes int) (image []byte, expiry int64, ok bool) {
 	switch r := ks.lookup(k); {
 	case r == 0:

@@ -11,9 +11,11 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Import carries out the operations of a Walk or a Recorder on a keyspace with the same slots and seed, which
-// is empty at first. They come from the network. Its changes are reported as all others are. After an error of malformed operations the keyspace must not
-// be used. Memory is allocated for received data only, never for announced lengths.
+// Import applies the operations of a SnapshotScan or a Recorder to a keyspace that has the same slots and seed and
+// starts out empty. Its changes are reported to journals and observers like any others.
+//
+// The operations come from the network and are not trusted: memory is allocated only for data that has been received,
+// never for announced lengths. After an error caused by malformed operations, the keyspace must not be used.
 type Import struct {
 	ks      *Keyspace
 	makers  *Makers
@@ -23,9 +25,9 @@ type Import struct {
 	keys    int
 }
 
-// opened is the key of operations on parts of a value.
+// openValue is the value to which operations on parts currently apply.
 type openValue struct {
-	key   Key // owns its name
+	key   Key // owns the memory of its name
 	kind  Kind
 	table NamedObject
 	list  ListObject
@@ -33,32 +35,31 @@ type openValue struct {
 }
 
 const (
-	// maxText bounds strings that come in parts, and with them offsets: more than Redis
-	// allows.
+	// maxText limits the length of strings that arrive in parts, and thereby their offsets. It exceeds Redis's limit.
 	maxText = 1 << 30
-	// importCollect is how much garbage is freed with each call.
+	// importCollect is the number of garbage elements that each call of Apply frees.
 	importCollect = 2000
 )
 
 var (
 	errMalformed = errors.New("keyspace: malformed operations")
-	errShardFull = errors.New("keyspace: more data than a shard holds")
+	errShardFull = errors.New("keyspace: data exceeds the capacity of a shard")
 )
 
-// NewImport begins an import into ks.
+// NewImport starts an import into ks.
 func NewImport(ks *Keyspace, makers *Makers) *Import { return &Import{ks: ks, makers: makers} }
 
-// Keys returns how many keys were imported. Changed ones count again.
+// Keys returns the number of keys imported. A key that is written again counts again.
 func (m *Import) Keys() int { return m.keys }
 
-// Apply carries out operations.
+// Apply applies a sequence of operations.
 func (m *Import) Apply(ops []byte) error {
 	m.in = opReader{rest: ops}
 	for len(m.in.rest) > 0 {
 		op := m.in.byte()
 		if !m.applyOp(op) || m.in.bad {
 			if op == opCount && m.current.valid && !m.in.bad {
-				return fmt.Errorf("%w: %q has an element twice", errMalformed, m.current.key.Name)
+				return fmt.Errorf("%w: %q has a duplicate element", errMalformed, m.current.key.Name)
 			}
 			return fmt.Errorf("%w: operation %d", errMalformed, op)
 		}
@@ -70,7 +71,7 @@ func (m *Import) Apply(ops []byte) error {
 	return nil
 }
 
-// Finish ends the import, once all operations were carried out.
+// Finish ends the import. Call it after all operations have been applied.
 func (m *Import) Finish() { m.closeCurrent() }
 
 func (m *Import) applyOp(op byte) bool {
@@ -106,7 +107,7 @@ func (m *Import) applyOp(op byte) bool {
 	return m.stringPart(op)
 }
 
-// databases exchanges and empties databases.
+// remapDatabases applies an opDatabases, which swaps and flushes databases.
 func (m *Import) remapDatabases() bool {
 	m.closeCurrent()
 	from := m.in.bytes(Databases)
@@ -134,9 +135,9 @@ func (m *Import) remapDatabases() bool {
 	return true
 }
 
-// arrange gives each database the place that from says. Those that are empty take the other places.
+// arrange moves database from[i] to index i. The databases in empty fill the remaining indexes.
 func (m *Import) arrange(from, empty []byte) {
-	at := identityMapping // by place: the database that is there now
+	at := identityMapping // at[i] is the original number of the database now at index i
 	for i, n := range from {
 		if n == emptyDB {
 			n, empty = empty[0], empty[1:]
@@ -148,7 +149,7 @@ func (m *Import) arrange(from, empty []byte) {
 	}
 }
 
-// key reads a key, which must be of this shard.
+// key reads a key and checks that it belongs to this shard.
 func (m *Import) key() (k Key, ok bool) {
 	n := m.in.index(Databases - 1)
 	name := m.in.text()
@@ -160,7 +161,7 @@ func (m *Import) key() (k Key, ok bool) {
 	return k, true
 }
 
-// attributes are what opPut and opOpen say of a key before its value.
+// attributes holds the properties of a key that precede its value in opPut and opOpen.
 type attributes struct {
 	kind   Kind
 	form   byte
@@ -175,7 +176,7 @@ func (m *Import) attributes() (a attributes, ok bool) {
 	return a, ok && !m.in.bad && expiry <= math.MaxInt64
 }
 
-// formOf reads kind and form.
+// formOf decodes the byte that holds kind and form.
 func formOf(t byte) (a attributes, ok bool) {
 	a.kind, a.form = Kind(t&(1<<kindBits-1)), t>>kindBits
 	if a.kind == String {
@@ -184,14 +185,14 @@ func formOf(t byte) (a attributes, ok bool) {
 	return a, a.kind <= Stream && a.form <= formElements
 }
 
-// putting is an opPut that was read but not carried out yet.
+// pendingPut is an opPut that has been read but not applied yet.
 type pendingPut struct {
 	attributes
 	key     Key
-	content []byte // nil for elements, which are still to be read
+	content []byte // nil for formElements, whose elements are still unread
 }
 
-// put carries out an opPut, and others that follow it: the memory for their lookups is prefetched together.
+// put applies an opPut together with those that directly follow it, so that their lookups can be prefetched as a batch.
 func (m *Import) put() bool {
 	m.closeCurrent()
 	m.puts = m.puts[:0]
@@ -235,7 +236,7 @@ func (m *Import) put() bool {
 	return true
 }
 
-// putValue returns the key's record, 0 if the value is malformed.
+// putValue stores a value and returns the key's record, or 0 if the value is malformed.
 func (m *Import) putValue(k *Key, a attributes, content []byte) data.Ref {
 	switch {
 	case m.in.bad:
@@ -284,7 +285,7 @@ func (m *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 	return r
 }
 
-// intBytes is the length of a string that is kept as an integer.
+// intBytes is the stored size of an integer-encoded string.
 const intBytes = 8
 
 func (m *Import) putObject(k *Key, a attributes) data.Ref {

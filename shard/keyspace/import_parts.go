@@ -2,9 +2,10 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data/bulk"
 
-// Operations on parts of large values.
+// This file applies the operations on parts of large values.
 
-// open begins operations on parts of a key's value. The present value stays unless opOpen says that it begins anew.
+// open applies an opOpen, which selects the value for subsequent operations on parts. The existing value is kept unless
+// the operation starts a fresh one.
 func (m *Import) open() bool {
 	m.closeCurrent()
 	k, ok := m.key()
@@ -34,7 +35,7 @@ func (m *Import) open() bool {
 	return m.setCurrent(k.clone(), a)
 }
 
-// create gives the key an empty value.
+// create sets the key to an empty value.
 func (m *Import) create(k *Key, a attributes, maker *Maker, fill int) {
 	m.keys++
 	switch {
@@ -70,8 +71,8 @@ func (m *Import) setCurrent(k Key, a attributes) bool {
 	return o != nil
 }
 
-// leave ends the operations on a key. If its value has no elements it removes the key, which the next element
-// creates again.
+// closeCurrent ends the operations on the open value. If the value has no elements, its key is removed; a later opOpen
+// recreates it.
 func (m *Import) closeCurrent() {
 	if !m.current.valid {
 		return

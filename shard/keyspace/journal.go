@@ -2,44 +2,43 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// Journal has the inverse operations that undo a saga's changes on this shard. Rollback runs them
-// backwards, so that each finds the state which its change has left. The journal keeps replaced
-// objects until it is cleared. The saga's keys are locked meanwhile, so that nobody else changes
-// them.
+// Journal holds the inverse operations that undo a saga's changes on this shard. Rollback applies them in reverse
+// order, so that each one sees the state that its change produced. Replaced objects are retained until the journal is
+// committed or rolled back. The saga's keys stay locked until then, so nothing else can change them.
 type Journal struct {
 	undo        []undoEntry
 	bytes       []byte        // names and values of the entries
-	funcs       []func()      // functions of entries of the kind undoOther
-	elements    []NamedObject // the values that have changed elements
+	funcs       []func()      // functions of the undoFunc entries
+	elements    []NamedObject // the values to which the undoElement entries refer
 	replaced    []Object
-	extents     []*data.Extent // with large strings as they were
-	lastInserts *insertRun     // the last entry, if it is one, or nil
-	// made is a value that has come into being since the journal began. Its elements need no entries, as its key
-	// has one from before.
+	extents     []*data.Extent // previous contents of large strings
+	lastInserts *insertRun     // the most recent insertRun, or nil
+	// created is a value that was created after the journal began. Its elements need no entries, because its key
+	// already has one.
 	created Object
 }
 
-// inserts is an entry for elements that were inserted next to each other in a large list.
+// insertRun is a single journal entry for adjacent insertions into a large list.
 type insertRun struct {
 	of    ListObject
 	at, n int
-	entry int // index in the journal
+	entry int // index of the entry in the journal
 }
 
-// undo is an entry, which undoes one change. It has no pointers, so that it costs the garbage collector
-// nothing: most calls are never undone.
+// undoEntry undoes one change. It contains no pointers, so that it costs the garbage collector nothing; most entries
+// are never used.
 type undoEntry struct {
 	hash    uint64
 	expiry  int64
-	from    int // position of the name in the journal's bytes; the value follows it
+	from    int // offset of the name in Journal.bytes; the value follows it
 	name    int32
 	val     int32
-	clock   uint32 // or the index in elements or others
+	clock   uint32 // the access clock, or an index into elements or funcs
 	slot    uint16
 	db      uint8
 	tag     byte
 	kind    undoKind
-	existed bool // the element existed, or the key did as a string or a small collection
+	existed bool // the element existed, or the key existed as a string or small collection
 }
 
 type undoKind uint8
@@ -47,25 +46,26 @@ type undoKind uint8
 const (
 	undoKey     undoKind = iota // restores a key
 	undoElement                 // restores an element of elements[clock]
-	undoFunc                    // calls others[clock]
+	undoFunc                    // calls funcs[clock]
 )
 
-// Record makes j the journal of the changes that follow; nil: they have none.
+// SetJournal records subsequent changes in j. A nil j stops journaling.
 func (ks *Keyspace) SetJournal(j *Journal) {
 	ks.journal, ks.observed = j, j != nil || len(ks.observers) > 0
 }
 
-// Journaling tells whether there is a journal, so that changes outside of the data need Undo.
+// Journaling reports whether a journal is set, in which case changes outside the keyspace must be registered with
+// AddUndo.
 func (ks *Keyspace) Journaling() bool { return ks.journal != nil }
 
-// Undo adds a function to the journal that undoes a change outside of the data.
+// AddUndo adds a function to the current journal that undoes a change, such as one made outside the keyspace.
 func (ks *Keyspace) AddUndo(f func()) {
 	j := ks.journal
 	j.undo = append(j.undo, undoEntry{kind: undoFunc, clock: uint32(len(j.funcs))})
 	j.funcs = append(j.funcs, f)
 }
 
-// Rollback undoes everything in j.
+// Rollback undoes all changes in j and clears it.
 func (ks *Keyspace) Rollback(j *Journal) {
 	was := ks.journal
 	ks.SetJournal(nil)
@@ -83,11 +83,11 @@ func (ks *Keyspace) Rollback(j *Journal) {
 		}
 	}
 	ks.SetJournal(was)
-	// The kept objects are in use again, so they are no garbage.
+	// The replaced objects are in use again, so they must not be freed.
 	j.clear()
 }
 
-// Forget makes the changes in j final.
+// Commit makes the changes in j final and clears it.
 func (ks *Keyspace) Commit(j *Journal) {
 	for _, o := range j.replaced {
 		ks.discardObject(o)
@@ -95,7 +95,7 @@ func (ks *Keyspace) Commit(j *Journal) {
 	j.clear()
 }
 
-// How many entries and bytes a journal may have had for its memory to be used again.
+// A journal's memory is reused only if it has not grown beyond these limits.
 const (
 	maxReusedEntries = 256
 	maxReusedBytes   = 16 << 10
@@ -119,8 +119,7 @@ func (j *Journal) clear() {
 	j.undo, j.bytes = j.undo[:0], j.bytes[:0]
 }
 
-// inserted records that an element is inserted into a large list. Elements next to each other are one
-// entry.
+// addInsert records an insertion into a large list. Adjacent insertions share one entry.
 func (j *Journal) addInsert(ks *Keyspace, of ListObject, i int) {
 	if r := j.lastInserts; r != nil && r.entry == len(j.undo)-1 && r.of == of && r.at <= i && i <= r.at+r.n {
 		r.n++
@@ -131,35 +130,35 @@ func (j *Journal) addInsert(ks *Keyspace, of ListObject, i int) {
 	ks.AddUndo(func() { r.of.RemoveAt(ks, r.at, r.n) })
 }
 
-// part adds an entry that brings back the value of an element, or that there was none.
+// addElement adds an entry that restores an element's value, or removes the element if it did not exist.
 func (j *Journal) addElement(of NamedObject, name, val []byte, was bool) {
 	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), existed: was}, name, val)
 	j.elements = append(j.elements, of)
 }
 
-// add adds an entry with copies of a name and a value.
+// add adds an entry, copying name and val.
 func (j *Journal) add(u undoEntry, name, val []byte) {
 	u.from, u.name, u.val = len(j.bytes), int32(len(name)), int32(len(val))
 	j.bytes = append(append(j.bytes, name...), val...)
 	j.undo = append(j.undo, u)
 }
 
-// texts returns the name and the value of an entry.
+// nameAndValue returns the name and the value of an entry.
 func (j *Journal) nameAndValue(u *undoEntry) (name, val []byte) {
 	b := j.bytes[u.from : u.from+int(u.name)+int(u.val)]
 	return b[:u.name:u.name], b[u.name:]
 }
 
-// Len returns how many entries j has.
+// Len returns the number of entries in j.
 func (j *Journal) Len() int { return len(j.undo) }
 
-// Empty tells whether j has no entries.
+// Empty reports whether j has no entries.
 func (j *Journal) Empty() bool { return len(j.undo) == 0 }
 
-// largeUndo is from how many bytes on a value is copied to memory of its own.
+// largeUndo is the size in bytes at which a saved value is kept outside the journal's shared buffer.
 const largeUndo = 64 << 10
 
-// remember adds the key's present state to the journal, before the key is changed or removed.
+// journalKey saves the key's current state in the journal before the key is changed or removed.
 func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 	u := undoEntry{hash: k.Hash, slot: k.Slot, db: k.DB}
 	if r == 0 {
@@ -176,9 +175,9 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 		ks.journal.add(u, k.Name, val)
 		return
 	}
-	if ks.Kind(r) == String { // others are written to where they are: see EditPacked
+	if ks.Kind(r) == String { // collections are modified in place and must be copied; see EditPacked
 		if e := ks.Arena.PinValue(r); e != nil {
-			key, before := k.clone(), u // which would be on the heap for small values, too
+			key, before := k.clone(), u // capturing u itself would move it to the heap for small values too
 			ks.journal.extents = append(ks.journal.extents, e)
 			ks.AddUndo(func() { ks.restoreKey(&key, &before, val) })
 			return
@@ -189,12 +188,12 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 	ks.AddUndo(func() { ks.restore(&own.undo[0], own) })
 }
 
-// lookBack is how many entries has checks.
+// lookBack is the number of entries that hasRecentEntry checks.
 const lookBack = 8
 
-// has tells whether one of the last entries already has the state of the key. So a script that changes
-// one small collection again and again makes one copy. has stops at an entry with a function, as that
-// may stand for a rename of the key.
+// hasRecentEntry reports whether one of the last few entries already holds the key's state, so that a script that
+// changes one small collection repeatedly copies it only once. The search stops at any other kind of entry, because
+// that may be a rename of the key.
 func (j *Journal) hasRecentEntry(k *Key) bool {
 	for i := len(j.undo) - 1; i >= max(len(j.undo)-lookBack, 0) && j.undo[i].kind == undoKey; i-- {
 		if u := &j.undo[i]; u.hash == k.Hash && u.db == k.DB {
@@ -206,7 +205,7 @@ func (j *Journal) hasRecentEntry(k *Key) bool {
 	return false
 }
 
-// restore brings a key back to the state in an entry.
+// restore returns a key to the state saved in an entry.
 func (ks *Keyspace) restore(u *undoEntry, j *Journal) {
 	name, val := j.nameAndValue(u)
 	ks.restoreKey(&Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u, val)
@@ -231,12 +230,11 @@ func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 	})
 }
 
-// shortString is up to how many bytes a string is copied as a whole, as counters are. That needs no
-// function.
+// shortString is the length up to which a string, such as a counter, is saved whole, which avoids allocating a closure.
 const shortString = 64
 
-// rememberBytes adds the length of the string in record r, and its bytes from position from on, to the
-// journal, before they are changed.
+// journalBytes saves the length of the string in record r, and its bytes starting at offset from, before they are
+// changed.
 func (ks *Keyspace) journalBytes(k *Key, r data.Ref, bytes []byte, from int) {
 	if len(ks.Arena.Val(r)) <= shortString {
 		ks.journalKey(k, r)
@@ -259,8 +257,8 @@ func (ks *Keyspace) erase(k *Key) {
 	}
 }
 
-// dispose frees an object without a key. If there is a journal, which may bring it back, it is freed
-// with that.
+// dispose frees an object that no longer has a key. If there is a journal, which may restore the object, it is freed
+// only when the journal commits.
 func (ks *Keyspace) dispose(o Object) {
 	if ks.journal != nil {
 		ks.journal.replaced = append(ks.journal.replaced, o)

@@ -9,13 +9,13 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Databases is the number of databases, Redis's default.
+// Databases is the number of databases, which matches Redis's default.
 const Databases = 16
 
 // Kind is the type of a value.
 type Kind byte
 
-// The kinds, numbered as in Redis's own files.
+// The kinds, numbered as in Redis's RDB files.
 const (
 	String Kind = iota
 	List
@@ -25,45 +25,44 @@ const (
 	Stream
 )
 
-// kindNames are the answers of TYPE.
+// kindNames holds the replies of the TYPE command.
 var kindNames = [...]string{"string", "list", "set", "zset", "hash", "stream"}
 
 func (k Kind) String() string { return kindNames[k] }
 
-// Encodings of strings, in a record's tag. Small collections are Raw too. For large ones see
-// packed.go.
+// String encodings, which are stored in a record's tag. Small collections are also tagged Raw, and large ones are
+// tagged linked.
 const (
 	Raw    byte = iota
 	Int         // the value is 8 bytes, a little-endian int64
-	Edited      // raw, and changed in place: OBJECT ENCODING never reports embstr
+	Edited      // raw and modified in place, so OBJECT ENCODING never reports embstr
 )
 
 const kindBits = 4
 
 func tag(kind Kind, encoding byte) byte { return byte(kind) | encoding<<kindBits }
 
-// Object is a large value of any kind but String. It embeds a Link.
+// Object is a large value of any kind except String. Implementations embed a Link.
 type Object interface {
 	link() *Link
 	Kind() Kind
-	Encoding() string // as OBJECT ENCODING names it
-	Len() int         // elements
+	Encoding() string // as reported by OBJECT ENCODING
+	Len() int         // number of elements
 	MemBytes() int64
-	// Release frees the arena memory of up to n elements, and tells whether all is freed. After
-	// it, only Release may be called.
+	// Release frees the arena memory of up to n elements and reports whether everything has been freed. Once it has
+	// been called, no other method may be.
 	Release(n int) bool
 }
 
-// Link has the key's record of a large value.
+// Link points from a large value back to the record of its key.
 type Link struct {
-	at        data.Ref // 0 while no key has the value
+	at        data.Ref // 0 while the value is not stored under a key
 	heapBytes int64    // see SetHeapBytes
 }
 
 func (l *Link) link() *Link { return l }
 
-// Key is a key's name, database, slot and hash. Make it with Keyspace.Key, which does not copy the
-// name.
+// Key holds a key's name, database, slot and hash. Build it with Keyspace.Key, which does not copy the name.
 type Key struct {
 	Name []byte
 	Hash uint64
@@ -71,25 +70,25 @@ type Key struct {
 	DB   uint8
 }
 
-// Events takes what the keyspace does by itself.
+// Events is notified of the changes that the keyspace makes on its own.
 type Events interface {
-	// Expired is called after the key was removed because its time had come.
+	// Expired is called after an expired key has been removed.
 	Expired(k *Key)
 }
 
-// Keyspace is the data of one shard: the slots [first, first+count).
+// Keyspace holds the data of one shard: the keys in the slots [first, first+count). It is not safe for concurrent use.
 type Keyspace struct {
 	Arena *data.Arena
 	// Events may be set once, before use.
 	Events Events
 	// ActiveExpiryOff suspends ExpireSome, as DEBUG SET-ACTIVE-EXPIRE 0 does.
 	ActiveExpiryOff bool
-	// CountLookups makes Find count hits and misses. It is set for commands that only read.
+	// CountLookups makes Find count hits and misses. It is set for read-only commands.
 	CountLookups bool
-	// Untouched makes Find leave the access clock as it is. It is set for commands of clients that say so.
+	// NoTouch makes Find leave the access clock unchanged. It is set for clients that use CLIENT NO-TOUCH.
 	NoTouch bool
-	// Counted has a bit for each database whose number of keys may have changed since the
-	// field was last set to zero, and BeforeCount, if not nil, is called before the first.
+	// DirtyCounts has a bit for each database whose key count may have changed since the field was last cleared.
+	// BeforeCountChange, if not nil, is called before the first such change.
 	DirtyCounts       uint32
 	BeforeCountChange func()
 
@@ -97,49 +96,49 @@ type Keyspace struct {
 
 	clock        uint32
 	accessPolicy AccessPolicy
-	// Paused suspends ExpireSome during CLIENT PAUSE. Hiding, which is set for commands that only read then, makes Peek pass over
-	// a key whose time has come and leave it where it is.
+	// Paused suspends ExpireSome during CLIENT PAUSE. HideExpired is set for read-only commands during such a pause,
+	// and makes Peek treat an expired key as missing without removing it.
 	Paused, HideExpired bool
-	uses                uint64 // counted with LFU, as a seed for random numbers
+	uses                uint64 // number of LFU accesses; seeds the probabilistic increment
 
 	first, count int
 	garbage      []garbage
 	hash         data.Hasher
 	seed         uint64
 	now          int64
-	expiryCutoff int64 // keys with an expiry up to then have expired: now, but see EndBy
+	expiryCutoff int64 // keys that expire by this time count as expired; equals now except under FreezeExpiry
 	journal      *Journal
 	observers    []Observer
 	observed     bool // there is a journal or an observer
 
-	// Tell, if not nil, is told of each new key, and of each that Find looks for in vain (missed) and would count. It is set while
-	// a command runs.
+	// OnNewOrMiss, if not nil, is called for each key that is created, and with missed set for each miss that Find
+	// counts. It is set only while a command is running.
 	OnNewOrMiss    func(k *Key, missed bool)
 	scratchKey     Key    // a copy
-	scratchElement []byte // a copy of an element
-	cachedObject   Object // the large value of the last report, nil: its key may have changed
+	scratchElement []byte // copy of the element being reported
+	cachedObject   Object // the large value of the last report; nil if its key may have changed
 	cachedKey      Key    // of toldOf
 
-	dbs        [Databases]db // PrefetchFields fetches all before, and the first
+	dbs        [Databases]db // PrefetchFields covers the fields above and the first database
 	objects    []Object
 	objectFree []uint32
-	// objectIndexBytes is what objects and objectFree have been charged with.
+	// objectIndexBytes is the amount currently charged to the arena for objects and objectFree.
 	objectIndexBytes int64
-	expiredScratch   []data.Ref // scratch of ExpireSome
-	packedScratch    []byte     // scratch of Spacious
+	expiredScratch   []data.Ref // scratch for ExpireSome
+	packedScratch    []byte     // scratch for GrowPacked
 }
 
 type db struct {
-	tables       []data.Table // by slot - first; nil until the first key
+	tables       []data.Table // indexed by slot - first; nil until the first key is added
 	occupied     []uint64     // bit set of the tables that are not empty
 	keys         int
 	volatile     data.Table  // the records that have an expiry
-	expiryCursor uint64      // where ExpireSome goes on
-	meanTTL      int64       // of the keys that ExpireSome has checked last, in milliseconds
-	slotWeights  slotWeights // see draw
+	expiryCursor uint64      // where the next ExpireSome continues
+	meanTTL      int64       // in milliseconds, over the keys that ExpireSome checked last
+	slotWeights  slotWeights // see pickTable
 }
 
-// New returns an empty keyspace for count slots from first on. seed is for its hash function.
+// New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
 func New(first, count int, seed uint64) *Keyspace {
 	return &Keyspace{
 		Arena: data.NewArena(),
@@ -148,28 +147,27 @@ func New(first, count int, seed uint64) *Keyspace {
 	}
 }
 
-// Close gives the memory back.
+// Close frees the keyspace's memory.
 func (ks *Keyspace) Close() { ks.Arena.Close() }
 
-// Hasher returns the shard's hash function, which the tables of its large values use too.
+// Hasher returns the keyspace's hash function, which the tables of its large values also use.
 func (ks *Keyspace) Hasher() data.Hasher { return ks.hash }
 
-// HashOf returns the hash of a name. Unlike with Hasher, the compiler sees that name does not
-// escape.
+// HashOf returns the hash of a name. Unlike a call through Hasher, it does not make name escape to the heap.
 func (ks *Keyspace) HashOf(name []byte) uint64 { return xxh3.HashSeed(name, ks.seed) }
 
-// Key fills k for name in database db.
+// Key initializes k for the given name in database db.
 func (ks *Keyspace) Key(k *Key, db int, name []byte) {
 	ks.KeyInSlot(k, db, slot.Of(name), name)
 }
 
-// KeyInSlot is Key when the slot is known already.
+// KeyInSlot is like Key, for callers that already know the slot.
 func (ks *Keyspace) KeyInSlot(k *Key, db int, in uint16, name []byte) {
 	k.Name, k.DB, k.Slot = name, uint8(db), in
 	k.Hash = ks.HashOf(name)
 }
 
-// Advance sets the time, in Unix milliseconds. Time never goes back.
+// Advance sets the current time, in Unix milliseconds. It ignores a time earlier than the current one.
 func (ks *Keyspace) Advance(now int64) {
 	if now > ks.now {
 		ks.now, ks.expiryCutoff = now, now
@@ -177,14 +175,14 @@ func (ks *Keyspace) Advance(now int64) {
 	}
 }
 
-// Now returns the time of the last Advance.
+// Now returns the current time, as set by Advance.
 func (ks *Keyspace) Now() int64 { return ks.now }
 
 func (d *db) table(ks *Keyspace, k *Key) *data.Table {
 	return &d.tables[int(k.Slot)-ks.first]
 }
 
-// Peek returns the record of the key, or 0. It does not count as an access.
+// Peek returns the key's record, or 0 if the key does not exist or has expired. It does not count as an access.
 func (ks *Keyspace) Peek(k *Key) data.Ref {
 	d := &ks.dbs[k.DB]
 	if d.keys == 0 {
@@ -203,10 +201,10 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 	return r
 }
 
-// Stored returns the record of the key, also if it has expired, or 0. It changes nothing.
+// PeekIncludingExpired returns the key's record even if the key has expired, or 0 if there is none. It changes nothing.
 func (ks *Keyspace) PeekIncludingExpired(k *Key) data.Ref { return ks.lookup(k) }
 
-// Due tells whether the key exists and has expired.
+// IsExpired reports whether the key is still stored but has expired.
 func (ks *Keyspace) IsExpired(k *Key) bool {
 	r := ks.lookup(k)
 	if r == 0 {
@@ -216,7 +214,7 @@ func (ks *Keyspace) IsExpired(k *Key) bool {
 	return at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry
 }
 
-// Find is Peek that counts as an access.
+// Find is like Peek, but counts as an access.
 func (ks *Keyspace) Find(k *Key) data.Ref {
 	r := ks.Peek(k)
 	if r != 0 {
@@ -240,16 +238,16 @@ func (ks *Keyspace) Find(k *Key) data.Ref {
 // Kind returns the type of the record's value.
 func (ks *Keyspace) Kind(r data.Ref) Kind { return Kind(ks.Arena.Tag(r) & (1<<kindBits - 1)) }
 
-// IsInt tells whether the string in record r is kept as an integer.
+// IsInt reports whether the string in record r is integer-encoded.
 func (ks *Keyspace) IsInt(r data.Ref) bool { return ks.Arena.Tag(r) == tag(String, Int) }
 
-// StringEncoding returns how the string in record r is kept: Raw, Int or Edited.
+// StringEncoding returns the encoding of the string in record r: Raw, Int or Edited.
 func (ks *Keyspace) StringEncoding(r data.Ref) byte { return ks.Arena.Tag(r) >> kindBits }
 
-// IsEdited tells whether the string in record r was changed in place.
+// IsEdited reports whether the string in record r has been modified in place.
 func (ks *Keyspace) IsEdited(r data.Ref) bool { return ks.Arena.Tag(r) == tag(String, Edited) }
 
-// Object returns the large value of record r, nil if it has none.
+// Object returns the large value of record r, or nil if it has none.
 func (ks *Keyspace) Object(r data.Ref) Object {
 	if !ks.isLinked(r) {
 		return nil
@@ -257,10 +255,10 @@ func (ks *Keyspace) Object(r data.Ref) Object {
 	return ks.objects[binary.LittleEndian.Uint32(ks.Arena.Val(r))]
 }
 
-// Expiry returns the record's expiry in Unix milliseconds, 0 if it has none.
+// Expiry returns the record's expiry in Unix milliseconds, or 0 if it has none.
 func (ks *Keyspace) Expiry(r data.Ref) int64 { return ks.Arena.Expiry(r) }
 
-// willCount is called before the number of a database's keys changes.
+// willChangeCount must be called before the number of keys in a database changes.
 func (ks *Keyspace) willChangeCount(db int) {
 	if ks.DirtyCounts == 0 && ks.BeforeCountChange != nil {
 		ks.BeforeCountChange()
@@ -268,7 +266,7 @@ func (ks *Keyspace) willChangeCount(db int) {
 	ks.DirtyCounts |= 1 << db
 }
 
-// insert adds a record for a key that has none.
+// insert adds a record for a key that does not exist.
 func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	d := &ks.dbs[k.DB]
 	if d.tables == nil {
@@ -288,7 +286,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	return r
 }
 
-// drop removes the record from its tables and frees it, without its large value.
+// drop removes the record from its tables and frees it. It does not free the record's large value.
 func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	d := &ks.dbs[k.DB]
 	if ks.Arena.Expiry(r) != 0 {
@@ -305,7 +303,7 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	ks.Arena.Free(r)
 }
 
-// moved tells the tables that record r of the key is now at to.
+// updateRef updates the tables after the key's record has moved from r to to.
 func (ks *Keyspace) updateRef(k *Key, r, to data.Ref, wasVolatile bool) {
 	if r == to {
 		return
@@ -317,7 +315,7 @@ func (ks *Keyspace) updateRef(k *Key, r, to data.Ref, wasVolatile bool) {
 	}
 }
 
-// addObject adds a large value, whose key has record r, and returns its number.
+// addObject registers a large value whose key has record r, and returns its number.
 func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 	l := o.link()
 	l.at = r
@@ -333,7 +331,7 @@ func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 	return uint32(len(ks.objects) - 1)
 }
 
-// takeObject removes the object of record r from the list of objects.
+// detachObject unregisters and returns the large value of record r.
 func (ks *Keyspace) detachObject(r data.Ref) Object {
 	i := binary.LittleEndian.Uint32(ks.Arena.Val(r))
 	o := ks.objects[i]
@@ -356,7 +354,7 @@ func (ks *Keyspace) Len(db int) int { return ks.dbs[db].keys }
 // Volatile returns the number of keys in a database that have an expiry.
 func (ks *Keyspace) Volatile(db int) int { return ks.dbs[db].volatile.Len() }
 
-// SlotLen returns the number of keys of a database in a slot.
+// SlotLen returns the number of keys that a database has in the given slot.
 func (ks *Keyspace) SlotLen(db int, in uint16) int {
 	if d := &ks.dbs[db]; d.tables != nil {
 		return d.tables[int(in)-ks.first].Len()
@@ -364,7 +362,7 @@ func (ks *Keyspace) SlotLen(db int, in uint16) int {
 	return 0
 }
 
-// Swap exchanges two databases.
+// Swap swaps two databases.
 func (ks *Keyspace) Swap(a, b int) {
 	if ks.journal != nil {
 		ks.AddUndo(func() { ks.Swap(a, b) })
@@ -378,8 +376,8 @@ func (ks *Keyspace) Swap(a, b int) {
 	ks.dbs[a], ks.dbs[b] = ks.dbs[b], ks.dbs[a]
 }
 
-// Random returns the record of a random key, 0 if there is none. Every key is equally likely. It
-// removes expired keys that it finds. next returns random numbers.
+// Random returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys that
+// it encounters. next supplies random numbers.
 func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for d.keys > 0 {
@@ -395,7 +393,7 @@ func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 	return 0
 }
 
-// nth returns a random record of the slot that holds key number at.
+// nth returns a random record from the slot that contains the key with index at.
 func (d *db) nth(at int, next func() uint64) data.Ref {
 	for word, set := range d.occupied {
 		for ; set != 0; set &= set - 1 {
@@ -409,7 +407,7 @@ func (d *db) nth(at int, next func() uint64) data.Ref {
 	panic("keyspace: fewer keys in the slots than counted")
 }
 
-// keyOf makes the Key of a record, with a copy of its name.
+// keyOf returns the Key of a record, with a copy of its name.
 func (ks *Keyspace) keyOf(db int, r data.Ref) Key {
 	var k Key
 	ks.Key(&k, db, append([]byte(nil), ks.Arena.Key(r)...))
@@ -419,9 +417,8 @@ func (ks *Keyspace) keyOf(db int, r data.Ref) Key {
 // ScanEnd is the position past the last slot.
 const ScanEnd = uint64(slot.Count) << data.ScanBits
 
-// Scan calls f with about want records of a database from position pos on, or fewer at the end of
-// the shard's slots, and returns the next position. It skips expired keys. f must not change the
-// keyspace.
+// Scan calls f for about want records of a database, starting at position pos, and returns the next position. It visits
+// fewer records when it reaches the end of the shard's slots, and skips expired keys. f must not modify the keyspace.
 func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	return ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
 		if e := ks.Arena.Expiry(r); e == 0 || e > ks.now {
@@ -430,7 +427,7 @@ func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next u
 	})
 }
 
-// scan is Scan with expired keys.
+// scan is like Keyspace.Scan, but includes expired keys.
 func (d *db) scan(ks *Keyspace, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	i := int(pos>>data.ScanBits) - ks.first
 	within := pos & (1<<data.ScanBits - 1)

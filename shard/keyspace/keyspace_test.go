@@ -21,7 +21,7 @@ func newKeyspace(t testing.TB) *keyspace.Keyspace {
 	return ks
 }
 
-// box is an object of so many elements.
+// box is a fake Object with a given number of elements.
 type box struct {
 	keyspace.Link
 	name     string
@@ -54,8 +54,8 @@ func get(ks *keyspace.Keyspace, db int, name string) string {
 	return "-"
 }
 
-// dump describes all that a keyspace holds; it fails if what it keeps of its
-// size is wrong, or an object that a key has was released.
+// dump describes the contents of a keyspace. It fails the test if the key counts are wrong or if a key refers to a
+// released object.
 func dump(t testing.TB, ks *keyspace.Keyspace) string {
 	t.Helper()
 	var lines []string
@@ -85,7 +85,7 @@ func dump(t testing.TB, ks *keyspace.Keyspace) string {
 	return strings.Join(lines, "\n")
 }
 
-// change does something random to one of a few keys.
+// change makes a random change to one of a few keys.
 func change(rt *rapid.T, ks *keyspace.Keyspace, serial int) {
 	names := []string{"a", "b", "{a}c", "d"}
 	draw := func(label string) (k keyspace.Key) {
@@ -142,7 +142,7 @@ func TestRollbackRestoresEverything(t *testing.T) {
 		now := ks.Now()
 		ks.SetJournal(nil)
 		ks.Rollback(&j)
-		// What expired meanwhile is back, and unseen because its time has come.
+		// Keys that expired in the meantime are restored, but are not visible because they are still expired.
 		var expected []string
 		for _, line := range strings.Split(before, "\n") {
 			if f := strings.Fields(line); len(f) > 4 && (f[4] == "0" || f[4] > fmt.Sprint(now)) {
@@ -161,7 +161,7 @@ func TestRollbackRestoresEverything(t *testing.T) {
 	})
 }
 
-// live is dump after all expired keys were looked for.
+// live removes all expired keys and then returns a dump.
 func live(t testing.TB, ks *keyspace.Keyspace) string {
 	for range 4 {
 		ks.ExpireSome(1000, func(*keyspace.Key) bool { return false })
@@ -169,7 +169,7 @@ func live(t testing.TB, ks *keyspace.Keyspace) string {
 	return dump(t, ks)
 }
 
-// withoutClock drops the time of the last access, which reading changes.
+// withoutClock removes the access clock, which reads change, from a line of a dump.
 func withoutClock(line string) string {
 	f := strings.Fields(line)
 	return strings.Join(slices.Delete(f, 5, 6), " ")
@@ -213,10 +213,10 @@ func TestMoveKeepsTheObjectItself(t *testing.T) {
 	ks.PutObject(&from, 0, b, start+99)
 	ks.Move(&from, ks.Peek(&from), &to)
 	if r := ks.Peek(&to); r == 0 || ks.Object(r) != keyspace.Object(b) || ks.Expiry(r) != start+99 || b.released {
-		t.Error("the object did not arrive whole")
+		t.Error("the object was not moved intact")
 	}
 	if ks.Peek(&from) != 0 || ks.Len(0) != 0 || ks.Volatile(0) != 0 || ks.Volatile(3) != 1 {
-		t.Error("something stayed behind")
+		t.Error("the source key left something behind")
 	}
 }
 
@@ -225,15 +225,15 @@ func TestExpiry(t *testing.T) {
 	put(ks, 0, "k", "v", start+10)
 	ks.Advance(start + 9)
 	if got := get(ks, 0, "k"); got != "v" {
-		t.Errorf("a millisecond early: %s", got)
+		t.Errorf("one millisecond before the expiry: got %s", got)
 	}
 	ks.Advance(start + 10)
 	if got := get(ks, 0, "k"); got != "-" || ks.Len(0) != 0 || ks.ExpiredTotal() != 1 {
-		t.Errorf("in time: %s, %d keys, %d expired", got, ks.Len(0), ks.ExpiredTotal())
+		t.Errorf("at the expiry: got %s, with %d keys and %d expired", got, ks.Len(0), ks.ExpiredTotal())
 	}
 	ks.Advance(start)
 	if ks.Now() != start+10 {
-		t.Error("time went back")
+		t.Error("time went backward")
 	}
 }
 
@@ -249,7 +249,7 @@ func TestActiveExpiry(t *testing.T) {
 	for i := range n {
 		expiry := int64(0)
 		if i%3 > 0 {
-			expiry = start + int64(i%3) // two thirds
+			expiry = start + int64(i%3) // two thirds of the keys expire
 		}
 		put(ks, i%2, fmt.Sprint(i), "v", expiry)
 	}
@@ -261,17 +261,17 @@ func TestActiveExpiry(t *testing.T) {
 		}
 	}
 	if want := n/3 - 1; len(events) != want || ks.Len(0)+ks.Len(1) != n-want {
-		t.Errorf("%d expired, %d left; want %d expired", len(events), ks.Len(0)+ks.Len(1), want)
+		t.Errorf("%d expired and %d remain, want %d expired", len(events), ks.Len(0)+ks.Len(1), want)
 	}
 	ks.ActiveExpiryOff = true
 	ks.Advance(start + 2)
 	if got := ks.ExpireSome(1000, spared); got != 0 {
-		t.Errorf("switched off, it removed %d", got)
+		t.Errorf("removed %d keys with active expiry off", got)
 	}
 }
 
-// TestScanGuarantee changes the keyspace between the pages of a scan: what is
-// there from beginning to end is met.
+// TestScanGuarantee changes the keyspace between the pages of a scan, and verifies that the scan returns every key that
+// existed throughout.
 func TestScanGuarantee(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
@@ -307,7 +307,7 @@ func TestScanGuarantee(t *testing.T) {
 		}
 		for i := range lasting {
 			if !seen[name("stay", i)] {
-				rt.Fatalf("%s was never met", name("stay", i))
+				rt.Fatalf("the scan did not return %s", name("stay", i))
 			}
 		}
 	})
@@ -323,7 +323,7 @@ func TestScanOfPartOfTheSlots(t *testing.T) {
 	visited := 0
 	next := ks.Scan(0, 0, 10, func(data.Ref) { visited++ })
 	if visited != 1 || next != uint64(first+count)<<data.ScanBits {
-		t.Errorf("met %d, next slot %d", visited, next>>data.ScanBits)
+		t.Errorf("visited %d keys, and the next slot is %d", visited, next>>data.ScanBits)
 	}
 }
 
@@ -335,7 +335,7 @@ func TestFlushIsFreedInPieces(t *testing.T) {
 			put(ks, 0, fmt.Sprint(tag, i), "value", 0)
 		}
 		if got := ks.Flush(0); got != n || ks.Len(0) != 0 {
-			t.Errorf("flushed %d keys, %d left", got, ks.Len(0))
+			t.Errorf("flushed %d keys, and %d remain", got, ks.Len(0))
 		}
 		put(ks, 0, "new", "v", 0)
 		const piece = 500
@@ -343,11 +343,11 @@ func TestFlushIsFreedInPieces(t *testing.T) {
 			before := ks.Arena.Used()
 			ks.Collect(piece)
 			if freed := before - ks.Arena.Used(); freed > 24*(piece+1024) {
-				t.Fatalf("%s: one piece freed %d bytes", tag, freed)
+				t.Fatalf("%s: one call of Collect freed %d bytes", tag, freed)
 			}
 		}
 		if got := get(ks, 0, "new"); got != "v" {
-			t.Errorf("%s: a key made after the flush: %s", tag, got)
+			t.Errorf("%s: a key created after the flush has the value %s", tag, got)
 		}
 		ks.Flush(0)
 		for ks.HasGarbage() {
@@ -368,7 +368,7 @@ func TestRandomIsFair(t *testing.T) {
 	put(ks, 0, "gone", "v", start+1)
 	ks.Advance(start + 1)
 	state := uint64(1)
-	next := func() uint64 { // a linear congruence, mixed
+	next := func() uint64 { // a linear congruential generator with a final mix
 		state = state*6364136223846793005 + 1442695040888963407
 		return state ^ state>>29
 	}
@@ -381,7 +381,7 @@ func TestRandomIsFair(t *testing.T) {
 	}
 	for name, times := range drawn {
 		if times < 100 || times > 350 {
-			t.Errorf("%s was drawn %d times, about 200 expected", name, times)
+			t.Errorf("%s was drawn %d times, want about 200", name, times)
 		}
 	}
 }
@@ -398,15 +398,15 @@ func TestFrequencies(t *testing.T) {
 	}
 	used := ks.Frequency(ks.Peek(&k))
 	if fresh != 5 || used < 8 || used > 40 {
-		t.Errorf("new %d, after 1000 uses %d", fresh, used)
+		t.Errorf("frequency is %d for a new key and %d after 1000 accesses", fresh, used)
 	}
 	ks.Advance(start + 3*60_000)
 	if aged := ks.Frequency(ks.Peek(&k)); aged != used-3 {
-		t.Errorf("after three minutes %d, was %d", aged, used)
+		t.Errorf("frequency is %d after three minutes, and was %d", aged, used)
 	}
 	ks.Advance(start + 1000*60_000)
 	if aged := ks.Frequency(ks.Peek(&k)); aged != 0 {
-		t.Errorf("after a thousand minutes %d", aged)
+		t.Errorf("frequency is %d after a thousand minutes, want 0", aged)
 	}
 }
 

@@ -6,16 +6,16 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// The changes of keys. Callers pass the record that Find or Peek has returned, 0 for none.
+// The methods in this file modify keys. Callers pass the record that Find or Peek returned, or 0 if the key does not
+// exist.
 
-// PutString makes the key's value a string of n bytes, which the caller must write into the returned
-// slice at once. encoding is Raw or Int (n = 8). r is the key's present record. The key gets the given
-// expiry, 0: none.
+// PutString sets the key to a string of n bytes, which the caller must immediately write into the returned slice.
+// encoding is Raw, or Int with n = 8. r is the key's current record. expiry replaces the key's expiry; 0 means none.
 func (ks *Keyspace) PutString(k *Key, r data.Ref, encoding byte, n int, expiry int64) []byte {
 	return ks.Arena.Val(ks.put(k, r, tag(String, encoding), n, expiry))
 }
 
-// put replaces the key's record r by one with room for n bytes.
+// put replaces the key's record r with one that has space for n bytes.
 func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Ref {
 	if ks.observed {
 		ks.willChange(k, r)
@@ -42,8 +42,8 @@ func (ks *Keyspace) notifyNew(k *Key) {
 	}
 }
 
-// TakeString is PutString for a value that is offered in an extent, which becomes the key's memory. It
-// returns false, and does nothing, if val is no such value.
+// AdoptString is like PutString, but takes ownership of the extent that holds val instead of copying it. It does
+// nothing and returns false if val has not been offered in an extent; see data.Offered.
 func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bool {
 	if !data.Offered(val) {
 		return false
@@ -54,9 +54,9 @@ func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bo
 	return true
 }
 
-// EditString returns the string in record r, whose bytes [from, to) the caller may change in place. A
-// shorter string is first filled with zeros up to to. A string that is not Int becomes Edited. r is
-// invalid afterwards.
+// EditString returns the string in record r so that the caller can modify the bytes [from, to) in place. A shorter
+// string is first padded with zeros to length to. The encoding becomes Edited unless it is Int. r is invalid
+// afterwards.
 func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 	val := ks.Arena.Val(r)
 	if ks.observed {
@@ -86,8 +86,7 @@ func (ks *Keyspace) resizeString(k *Key, r data.Ref, n int) []byte {
 	return ks.Arena.Val(to)
 }
 
-// PutObject makes o the value of the key, whose present record is r, and returns
-// the new one.
+// PutObject sets the value of the key, whose current record is r, to o. It returns the new record.
 func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.Ref {
 	if r != 0 {
 		ks.Remove(k, r)
@@ -116,9 +115,8 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 	ks.drop(k, r)
 }
 
-// Move gives the value of key from, whose record is r, with its expiry to key
-// to, which must be absent and may be in another database or slot of this shard.
-// Objects are not copied.
+// Move moves the value and expiry of the key from, whose record is r, to the key to. That key must not exist, and may
+// be in another database or slot of this shard. Objects are not copied.
 func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 	if ks.journal != nil {
 		was, is := from.clone(), to.clone()
@@ -134,14 +132,14 @@ func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 	ks.drop(from, r)
 }
 
-// relink updates the Link of the large value of record r, if it has one.
+// relink points the Link of the large value in record r, if any, back at r.
 func (ks *Keyspace) relink(r data.Ref) {
 	if o := ks.Object(r); o != nil {
 		o.link().at, ks.cachedObject = r, nil
 	}
 }
 
-// SetExpiry sets the key's expiry, 0: none. r is invalid afterwards.
+// SetExpiry sets the key's expiry in Unix milliseconds, or removes it if expiry is 0. r is invalid afterwards.
 func (ks *Keyspace) SetExpiry(k *Key, r data.Ref, expiry int64) {
 	was := ks.Arena.Expiry(r)
 	if was == expiry {
@@ -169,7 +167,7 @@ func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, was, expiry int64) data.Ref
 	return to
 }
 
-// record is Peek, but finds an expired key too.
+// lookup is like Peek, but also finds expired keys.
 func (ks *Keyspace) lookup(k *Key) data.Ref {
 	if ks.dbs[k.DB].keys == 0 {
 		return 0
@@ -182,10 +180,10 @@ func (k *Key) clone() (c Key) {
 	return c
 }
 
-// keptName is how much memory for a name is kept, in bytes.
+// maxReusedNameBytes is the largest name buffer that is kept for reuse.
 const maxReusedNameBytes = 1 << 10
 
-// set makes k a copy of another key, in the memory of its own name.
+// set makes k a copy of another key, reusing k's name buffer.
 func (k *Key) set(to *Key) {
 	if cap(k.Name) > maxReusedNameBytes {
 		k.Name = nil

@@ -5,23 +5,23 @@ import (
 	"hash/maphash"
 )
 
-// names is a queue of distinct names. It has no pointers for each name, and with few names no index, as every change of a
-// large value's element adds one. Its zero value is empty.
+// nameQueue is a FIFO queue of distinct names. Every change to an element of a large value adds a name, so the queue is
+// built to be cheap: it has no per-name pointers, and no index while it is small. The zero value is an empty queue.
 type nameQueue struct {
-	text []byte // all names, also those before head
-	ends []int  // of each in text
+	text []byte // all names, including those already popped
+	ends []int  // end offset of each name in text
 	head int
-	// index has the numbers of all names in ends, from 1 on, by open addressing. It is nil with up to fewNames.
+	// index is an open-addressing hash table of 1-based indexes into ends. It is nil for up to maxUnindexedNames names.
 	index []uint32
 }
 
 const (
 	maxUnindexedNames = 8
-	// keptNames is how many bytes of text an empty queue keeps for the next names.
+	// maxReusedQueueBytes is the largest text buffer that an empty queue keeps for reuse.
 	maxReusedQueueBytes = 512
 )
 
-// namesSeed keeps clients from choosing names that collide. It has no effect on the order.
+// namesSeed prevents clients from choosing names that collide. It does not affect the order of the queue.
 var namesSeed = maphash.MakeSeed()
 
 func (q *nameQueue) len() int { return len(q.ends) - q.head }
@@ -34,7 +34,7 @@ func (q *nameQueue) at(i int) []byte {
 	return q.text[from:q.ends[i]:q.ends[i]]
 }
 
-// find tells whether a name is in the queue. If not, and there is an index, it returns a free place for it there.
+// find reports whether name is in the queue. If it is not and there is an index, find also returns a free slot for it.
 func (q *nameQueue) find(name []byte) (slot *uint32, found bool) {
 	if q.index == nil {
 		for i := q.head; i < len(q.ends) && !found; i++ {
@@ -55,7 +55,7 @@ func (q *nameQueue) has(name []byte) bool {
 	return found
 }
 
-// add adds a copy of a name at the end; false: it is in the queue already.
+// add appends a copy of name, or returns false if it is already in the queue.
 func (q *nameQueue) add(name []byte) bool {
 	slot, found := q.find(name)
 	if found {
@@ -72,7 +72,7 @@ func (q *nameQueue) add(name []byte) bool {
 	return true
 }
 
-// rebuild forgets the names before head, and makes an index with room for as many more as there are.
+// rebuild drops the popped names and builds an index with enough capacity for the queue to double.
 func (q *nameQueue) rebuild() {
 	if q.head > 0 {
 		from := q.ends[q.head-1]
@@ -93,7 +93,7 @@ func (q *nameQueue) rebuild() {
 	}
 }
 
-// pop removes the first name, which must exist, and returns it. It is valid until the next add.
+// pop removes and returns the first name, which is valid until the next add. The queue must not be empty.
 func (q *nameQueue) pop() []byte {
 	name := q.at(q.head)
 	if q.head++; q.head == len(q.ends) {

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestNames: the queue is a list without duplicates, however it grows and shrinks.
+// TestNameQueue verifies that the queue behaves like a list without duplicates as it grows and shrinks.
 func TestNameQueue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q nameQueue
@@ -18,7 +18,7 @@ func TestNameQueue(t *testing.T) {
 				name := strings.Repeat(string(rune('a'+n%20)), n/20)
 				present := slices.Contains(model, name)
 				if q.has([]byte(name)) != present || q.add([]byte(name)) == present {
-					t.Fatalf("%q is there: %v", name, present)
+					t.Fatalf("wrong result for %q, whose presence should be %v", name, present)
 				}
 				if !present {
 					model = append(model, name)

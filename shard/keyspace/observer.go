@@ -6,43 +6,45 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Every change of the data is reported once, before it is made: changes of keys by the keyspace itself,
-// those of elements of large values by the types, with the methods Will... below. The report goes to
-// the journal, which can undo the change, and to all observers. Changes of a value that has no key yet
-// are not reported, as its key will be.
+// Every change to the data is reported exactly once, before it is made. The keyspace reports changes to keys itself,
+// and the data types report changes to the elements of large values through the Will methods. A report goes to the
+// journal, which can undo the change, and to all observers. Changes to a value that is not stored under a key yet are
+// not reported, because the whole key is reported when the value is stored.
 
-// Observer takes a report of every change before it is made, also of those that undo others. Arguments
-// are valid during the call. It must not change anything.
+// Observer is notified of every change before it is made, including the changes made by a rollback. Arguments are valid
+// only during the call. An Observer must not modify the keyspace.
 type Observer interface {
-	// Key: the key is about to be created, replaced as a whole, or removed.
+	// Key reports that the key is about to be created, replaced or removed.
 	Key(k *Key)
-	// Packed: its small collection, whose bytes are given, is about to be changed, or to be replaced by a large one.
+	// Packed reports that the key's small collection, whose current bytes are before, is about to be changed or
+	// converted to a large one.
 	Packed(k *Key, before []byte)
-	// Expiry: its expiry is about to change.
+	// Expiry reports that the key's expiry is about to change.
 	Expiry(k *Key)
-	// Bytes: the bytes [from, to) of its string are about to change, or to be added.
+	// Bytes reports that the bytes [from, to) of the key's string are about to be changed or appended.
 	Bytes(k *Key, from, to int)
-	// Renamed: a key's value and expiry move to another key, which does not exist.
+	// Renamed reports that a key's value and expiry are about to move to another key, which does not exist.
 	Renamed(from, to *Key)
-	// Element: an element of the key's large value is about to be added, changed or removed. h is the
-	// hash of its name.
+	// Element reports that an element of the key's large value is about to be added, changed or removed. h is the hash
+	// of its name.
 	Element(k *Key, of TableObject, h uint64, name []byte)
-	// Part: a part of the key's value is about to be added, changed or removed.
+	// Part reports that a part of the key's value is about to be added, changed or removed.
 	Part(k *Key, of OrderedObject, name []byte)
-	// Inserted: val is inserted before element i of the key's large list, or at its end.
+	// Inserted reports that val is about to be inserted at index i of the key's large list. i may equal the list's
+	// length.
 	Inserted(k *Key, of ListObject, i int, val []byte)
-	// Removed: n elements are removed, from element i on.
+	// Removed reports that n elements are about to be removed from the key's large list, starting at index i.
 	Removed(k *Key, of ListObject, i, n int)
-	// Replaced: element i becomes val.
+	// Replaced reports that element i of the key's large list is about to be set to val.
 	Replaced(k *Key, of ListObject, i int, val []byte)
-	// Flushed: all keys of a database are about to be removed. If that is undone there is another
-	// report of it, and then one of each key.
+	// Flushed reports that all keys of a database are about to be removed. If the flush is rolled back, Flushed is
+	// called again, followed by Key for each restored key.
 	Flushed(db int)
-	// Swapped: two databases are about to be exchanged.
+	// Swapped reports that two databases are about to be swapped.
 	Swapped(a, b int)
 }
 
-// Observe reports each change to o, until end is called.
+// Observe reports every change to o until end is called.
 func (ks *Keyspace) Observe(o Observer) (end func()) {
 	ks.observers = append(ks.observers, o)
 	ks.observed = true
@@ -52,7 +54,8 @@ func (ks *Keyspace) Observe(o Observer) (end func()) {
 	}
 }
 
-// toTell returns the key of a large value, for observers, valid until the next report; nil: there are none, or it has no key.
+// keyForObservers returns the key of a large value, valid until the next report. It returns nil if there are no
+// observers or the value has no key.
 func (ks *Keyspace) keyForObservers(of Object) *Key {
 	r := of.link().at
 	if len(ks.observers) == 0 || r == 0 {
@@ -70,10 +73,10 @@ func (ks *Keyspace) keyForObservers(of Object) *Key {
 			return &ks.cachedKey
 		}
 	}
-	panic("keyspace: a large value does not know its key")
+	panic("keyspace: cannot find the key of a large value")
 }
 
-// copyPart returns a copy of an element, valid until the next report.
+// copyElement returns a copy of element that is valid until the next report.
 func (ks *Keyspace) copyElement(element []byte) []byte {
 	if cap(ks.scratchElement) > maxReusedNameBytes {
 		ks.scratchElement = nil
@@ -82,10 +85,10 @@ func (ks *Keyspace) copyElement(element []byte) []byte {
 	return ks.scratchElement
 }
 
-// Reported tells whether there is a journal or an observer.
+// Observed reports whether there is a journal or an observer.
 func (ks *Keyspace) Observed() bool { return ks.observed }
 
-// willChange reports a change of a key, whose record is r, or 0.
+// willChange reports a change to a key whose current record is r, or 0 if it does not exist.
 func (ks *Keyspace) willChange(k *Key, r data.Ref) {
 	if ks.journal != nil {
 		ks.journalKey(k, r)
@@ -93,8 +96,8 @@ func (ks *Keyspace) willChange(k *Key, r data.Ref) {
 	ks.notify(Observer.Key, k)
 }
 
-// tell reports a change of a key by the method what. Here and below observers get copies, so that the
-// compiler can leave the arguments on the stack.
+// notify calls the given method of every observer. Here and in the functions below, observers receive copies, so that
+// the callers' arguments do not escape to the heap.
 func (ks *Keyspace) notify(method func(Observer, *Key), k *Key) {
 	if len(ks.observers) == 0 {
 		return
@@ -125,8 +128,8 @@ func (ks *Keyspace) notifyRenamed(from, to *Key) {
 	}
 }
 
-// WillSet reports that an element of a large value will be added, changed or removed.
-// h is the hash of its name, r its record, or 0.
+// WillSet reports that an element of a large value is about to be added, changed or removed. h is the hash of its name,
+// and r is its record, or 0 if it does not exist.
 func (ks *Keyspace) WillSet(of TableObject, h uint64, name []byte, r data.Ref) {
 	if ks.observed && of.link().at != 0 {
 		ks.reportElement(of, h, name, r)
@@ -149,7 +152,7 @@ func (ks *Keyspace) reportElement(of TableObject, h uint64, name []byte, r data.
 	}
 }
 
-// WillInsert reports that val will be inserted before element i of a large list, or at its end.
+// WillInsert reports that val is about to be inserted at index i of a large list. i may equal the list's length.
 func (ks *Keyspace) WillInsert(of ListObject, i int, val []byte) {
 	if !ks.observed || of.link().at == 0 {
 		return
@@ -165,7 +168,7 @@ func (ks *Keyspace) WillInsert(of ListObject, i int, val []byte) {
 	}
 }
 
-// WillRemove reports that n elements of a large list will be removed, from element i on.
+// WillRemove reports that n elements are about to be removed from a large list, starting at index i.
 func (ks *Keyspace) WillRemove(of ListObject, i, n int) {
 	if !ks.observed || of.link().at == 0 || n == 0 {
 		return
@@ -185,7 +188,7 @@ func (ks *Keyspace) WillRemove(of ListObject, i, n int) {
 	}
 }
 
-// WillReplace reports that element i of a large list will become val.
+// WillReplace reports that element i of a large list is about to be set to val.
 func (ks *Keyspace) WillReplace(of ListObject, i int, val []byte) {
 	if !ks.observed || of.link().at == 0 {
 		return
@@ -202,7 +205,7 @@ func (ks *Keyspace) WillReplace(of ListObject, i int, val []byte) {
 	}
 }
 
-// copies returns copies of n elements from element i on.
+// cloneElements returns copies of n list elements, starting at index i.
 func cloneElements(of ListObject, i, n int) [][]byte {
 	kept := make([][]byte, 0, n)
 	of.Items(i, func(text []byte) bool {

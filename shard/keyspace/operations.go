@@ -7,76 +7,77 @@ import (
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// Data and changes of a keyspace travel as operations. A Walk or a Recorder writes them, and an Import
-// carries them out in order. An operation is a byte and its arguments: numbers are uvarints, texts
-// follow their length. The codes of operations must never change, as nodes of two versions may be the
-// ends of a move.
+// The data and changes of a keyspace are transferred as operations. A SnapshotScan or a Recorder writes them, and an
+// Import applies them in order. An operation is a one-byte code followed by its arguments: numbers are uvarints, and
+// byte strings are prefixed with their length. The codes must never change, because the two ends of a move may run
+// different versions.
 const (
-	// opDatabases: for each database its number so far, or nowhere if it is to be empty. Databases that
-	// are not named are emptied.
+	// opDatabases has one byte per database: the number of the database that moves there, or emptyDB. Databases that
+	// are not listed are flushed.
 	opDatabases = 1
-	// opDelete: key.
+	// opDelete has a key.
 	opDelete = 3
-	// opPut: key, kind and form, expiry, clock, content.
+	// opPut has a key, kind and form, expiry, access clock and content.
 	opPut = 4
-	// opOpen: key, kind and form, expiry, clock, 1 if the value begins anew, fill of a list. The following
-	// operations from opBytes to opReplace, and opCount, are on this key.
+	// opOpen has a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and the fill if
+	// the value is a list. Subsequent operations from opBytes to opReplace, and opCount, apply to this key.
 	opOpen    = 5
-	opBytes   = 6  // of a string: offset, bytes
-	opElement = 8  // of a table: name, value
-	opDrop    = 9  // of a table: name
-	opItem    = 10 // of a list: the next element
-	opInsert  = 11 // of a list: index, element
-	opRemove  = 12 // of a list: index, how many
-	opReplace = 13 // of a list: index, element
-	opRename  = 14 // key, key: the value and expiry of the first move to the second, which does not exist
+	opBytes   = 6  // string: offset, bytes
+	opElement = 8  // table: name, value
+	opDrop    = 9  // table: name
+	opItem    = 10 // list: element to append
+	opInsert  = 11 // list: index, element
+	opRemove  = 12 // list: index, count
+	opReplace = 13 // list: index, element
+	opRename  = 14 // source key, destination key (which must not exist)
 	opExpire  = 15 // key, expiry
-	opCount   = 16 // how many elements the table has now
-	// opPatch: key, kind and form, expiry, clock of a small collection that the key has already, and what appendPatch writes.
+	opCount   = 16 // expected number of elements in the table
+	// opPatch: key, kind and form, expiry, clock of a small collection that the key has already, and what appendPatch
+	// writes.
 	opPatch = 17
 )
 
-// Forms of values that are not strings. A string has its encoding instead.
+// Forms of values other than strings. For a string, the form is its encoding.
 const (
-	formPacked   = iota // a small collection, as in its record
-	formElements        // elements, of a table or a list
+	formPacked   = iota // a small collection, as stored in its record
+	formElements        // the elements of a table or a list
 )
 
-// nowhere stands for a database that is empty.
+// emptyDB stands for an empty database in opDatabases.
 const emptyDB = 0xFF
 
-// Tabled is a large value whose elements are the records of a table.
+// TableObject is a large value whose elements are the records of a table.
 type TableObject interface {
 	NamedObject
 	Table() *data.Table
 }
 
-// Sequenced is a large list. Callers pass valid indexes only.
+// ListObject is a large list. Callers must pass valid indexes.
 type ListObject interface {
 	Object
 	Fill() int
-	// Items calls f with the elements from element i on, until f returns false. They are valid during
-	// the call.
+	// Items calls f for each element starting at index i, until f returns false. An element is valid only during the
+	// call.
 	Items(i int, f func(text []byte) bool)
 	InsertAt(ks *Keyspace, i int, val []byte)
 	RemoveAt(ks *Keyspace, i, n int)
 	ReplaceAt(ks *Keyspace, i int, val []byte)
 }
 
-// Maker makes the values of a kind for an Import.
+// Maker creates the values of one Kind for an Import.
 type Maker struct {
-	// Packed tells whether bytes from the network are a valid small collection of this kind.
+	// Packed reports whether bytes from the network are a valid small collection of this kind.
 	Packed func(content []byte) bool
-	// Table and List make an empty large value.
+	// Table and List create an empty large value.
 	Table func(ks *Keyspace) NamedObject
 	List  func(fill int) ListObject
 }
 
-// Makers has the Maker of each Kind but String.
+// Makers holds the Maker for each Kind except String.
 type Makers [Stream + 1]Maker
 
-// Successor returns an empty keyspace with the slots and settings of ks, which it is to
-// replace. Its time has not begun.
+// NewReplacement returns an empty keyspace with the same slots and settings as ks, which it is meant to replace. Its
+// time is not set.
 func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
 	s := New(ks.first, ks.count, seed)
 	s.ActiveExpiryOff, s.accessPolicy, s.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses
@@ -84,22 +85,22 @@ func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
 	return s
 }
 
-// Origin returns the arguments of New, for a keyspace with the same slots and hashes at another node.
+// Params returns the arguments with which New creates a keyspace that has the same slots and hash function.
 func (ks *Keyspace) Params() (first, count int, seed uint64) { return ks.first, ks.count, ks.seed }
 
-// position returns the key's position in the order of Scan.
+// position returns the key's position in Scan order.
 func (k *Key) position() uint64 {
 	return uint64(k.Slot)<<data.ScanBits | k.Hash>>(64-data.ScanBits)
 }
 
 func (ks *Keyspace) scanEnd() uint64 { return uint64(ks.first+ks.count) << data.ScanBits }
 
-// appendText appends the length of a text plus one, and the text.
+// appendText appends len(text)+1 as a uvarint, followed by text.
 func appendText(dst, text []byte) []byte {
 	return bulk.Append(binary.AppendUvarint(dst, uint64(len(text))+1), text)
 }
 
-// cutter parses operations. After something malformed, bad is set, and all that follows is empty.
+// opReader parses operations. After malformed input it sets bad, and all further reads return zero values.
 type opReader struct {
 	rest []byte
 	bad  bool
@@ -129,7 +130,7 @@ func (c *opReader) number() uint64 {
 	return n
 }
 
-// index returns a number, which must not be more than limit.
+// index reads a number that must not exceed limit.
 func (c *opReader) index(limit int) int {
 	n := c.number()
 	if limit < 0 || n > uint64(limit) {
@@ -149,7 +150,7 @@ func (c *opReader) bytes(n int) []byte {
 	return b
 }
 
-// text returns a text, without a copy.
+// text reads a byte string without copying it.
 func (c *opReader) text() []byte {
 	n := c.number()
 	if n == 0 || n > uint64(len(c.rest))+1 {

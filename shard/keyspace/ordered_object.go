@@ -2,26 +2,25 @@ package keyspace
 
 import "bytes"
 
-// Named is a large value of parts that have names: a Tabled, or a Parted.
+// NamedObject is a large value that consists of named parts. It is either a TableObject or an OrderedObject.
 type NamedObject interface {
 	Object
-	// Put sets the value of a part; false: it cannot have that.
+	// Put sets the value of a part. It returns false if the name or value is invalid for this object.
 	Put(name, val []byte) bool
 	Drop(name []byte)
 }
 
-// Parted is a large value whose parts are in the order of their names, such as a stream. A part tells the
-// value's Len, so that it is never 0.
+// OrderedObject is a large value, such as a stream, whose parts are sorted by name. Len counts parts and is never 0.
 type OrderedObject interface {
 	NamedObject
-	// Part returns the value of a part, valid until the next call; false: there is none.
+	// Part returns the value of a part, which is valid until the next call. ok is false if there is no such part.
 	Part(name []byte) (val []byte, ok bool)
-	// Parts calls f with all parts from the first that is not before from, until f returns false. They
-	// are valid during the call.
+	// Parts calls f for each part whose name is not less than from, in order, until f returns false. The arguments of f
+	// are valid only during the call.
 	Parts(from []byte, f func(name, val []byte) bool)
 }
 
-// WillPart reports that a part of a value will be added, changed or removed.
+// WillSetPart reports that a part of a value is about to be added, changed or removed.
 func (ks *Keyspace) WillSetPart(of OrderedObject, name []byte) {
 	if !ks.observed || of.link().at == 0 {
 		return
@@ -54,7 +53,7 @@ func (w scanObserver) Part(k *Key, of OrderedObject, name []byte) {
 	}
 }
 
-// writeNamed writes the changed parts of a value.
+// writeOrderedParts writes the changed parts of an OrderedObject.
 func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	for t.elements.len() > 0 {
 		name := t.elements.pop()
@@ -66,8 +65,8 @@ func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	}
 }
 
-// readParts copies the next parts of a value, one at least, until there are end bytes of operations, and tells
-// whether there are more. The key's name alone may have as many.
+// readParts copies the next parts of a value until there are end bytes of operations, and reports whether more parts
+// remain. It always copies at least one, because the key's name alone may reach that size.
 func (w *SnapshotScan) readParts(o OrderedObject, end int) (more bool) {
 	in, from := w.value, len(w.changes.ops)
 	o.Parts(in.next, func(name, val []byte) bool {

@@ -6,36 +6,34 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// A small collection is a listpack or an intset, and is in its key's record, as a string is. So it is in
-// the arena, which costs the garbage collector nothing, and a lookup that finds the key finds it too. A
-// large collection is an Object, whose number is in the record.
+// A small collection is a listpack or an intset that is stored in its key's record, like a string. It therefore lives
+// in the arena, where it costs the garbage collector nothing, and the lookup that finds the key also finds the value. A
+// large collection is an Object, and the record holds its number.
 
-// linked is the encoding of a record with the number of an Object.
+// linked is the encoding of a record that holds the number of an Object.
 const linked = Edited + 1
 
-// numberBytes is the length of that number.
+// numberBytes is the size of that number.
 const numberBytes = 4
 
-// packedEncodings are how OBJECT ENCODING names small collections.
+// packedEncodings holds the names that OBJECT ENCODING reports for small collections.
 var packedEncodings = [...]string{List: "quicklist", Set: "intset", SortedSet: "listpack", Hash: "listpack", Stream: "stream"}
 
 func (ks *Keyspace) isLinked(r data.Ref) bool { return ks.Arena.Tag(r)>>kindBits == linked }
 
-// IsPacked tells whether the value in record r is a small collection. Its bytes are
-// Arena.Val's.
+// IsPacked reports whether the value in record r is a small collection. If so, Arena.Val returns its bytes.
 func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !ks.isLinked(r) }
 
-// PutPacked makes a copy of b, a small collection outside of the arena, the key's value. r is the key's
-// present record, or 0. It returns the new one.
+// PutPacked sets the key to a copy of the small collection b, which must not point into the arena. r is the key's
+// current record, or 0. It returns the new record.
 func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry int64) data.Ref {
 	to := ks.put(k, r, tag(kind, Raw), len(b), expiry)
 	copy(ks.Arena.Val(to), b)
 	return to
 }
 
-// EditPacked returns the small collection in record r for a change, with the free room of its block as
-// spare capacity. The caller must then pass the result to StorePacked, or call Enlarge, before anything
-// else uses the key.
+// EditPacked returns the small collection in record r for modification, with the unused part of its block as spare
+// capacity. The caller must pass the result to StorePacked, or call ConvertToObject, before anything else uses the key.
 func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 	if ks.observed {
 		if ks.journal != nil && !ks.journal.hasRecentEntry(k) {
@@ -49,12 +47,12 @@ func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 	return ks.Arena.ValWithCap(r)
 }
 
-// maxSpare is how much memory Spacious keeps, in bytes. Small collections have less with Redis's default
-// limits.
+// maxSpare is the largest buffer that GrowPacked keeps for reuse, in bytes. Under Redis's default limits, small
+// collections are smaller than that.
 const maxSpare = 128 << 10
 
-// Spacious returns b with room for n more bytes. If b has none, that is a copy, valid until the next call
-// for another collection.
+// GrowPacked returns b with capacity for n more bytes. If b lacks that capacity, the result is a copy that is valid
+// until GrowPacked is called for another collection.
 func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -69,8 +67,8 @@ func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 	return append(ks.packedScratch[:0], b...)
 }
 
-// StorePacked makes b, the result of a change after EditPacked, the value of record r. It returns the new
-// record and its value.
+// StorePacked stores b, the modified result of EditPacked, as the value of record r. It returns the new record and its
+// value.
 func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (to data.Ref, val []byte) {
 	if to, val = ks.Arena.Store(r, b); to != r {
 		ks.updateRef(k, r, to, ks.Arena.Expiry(to) != 0)
@@ -78,8 +76,8 @@ func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (to data.Ref, val 
 	return to, val
 }
 
-// Enlarge replaces the small collection in record r, after EditPacked, by the large one o. It returns the
-// new record.
+// ConvertToObject replaces the small collection in record r with the large value o, and returns the new record. It must
+// be preceded by EditPacked.
 func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	ks.Arena.SetTag(r, tag(o.Kind(), linked))
 	volatile := ks.Arena.Expiry(r) != 0
@@ -89,7 +87,7 @@ func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	return to
 }
 
-// Encoding returns how OBJECT ENCODING names the collection in record r.
+// Encoding returns the name that OBJECT ENCODING reports for the collection in record r.
 func (ks *Keyspace) Encoding(r data.Ref) string {
 	if ks.isLinked(r) {
 		return ks.Object(r).Encoding()
@@ -97,7 +95,7 @@ func (ks *Keyspace) Encoding(r data.Ref) string {
 	return packedEncodings[ks.Kind(r)]
 }
 
-// MemBytes returns the memory that record r and its value take, in bytes.
+// MemBytes returns the memory used by record r and its value, in bytes.
 func (ks *Keyspace) MemBytes(r data.Ref) int64 {
 	n := ks.Arena.Bytes(r)
 	if ks.isLinked(r) {

@@ -7,36 +7,36 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A small collection may have tens of kilobytes, of which a command changes a few. So a Recorder can write it as a patch
-// of the value before: pieces of that, and new bytes between them. It finds the pieces by comparing the two values,
-// without knowing their format.
+// A small collection can be tens of kilobytes long, of which a command changes only a few bytes. A Recorder can
+// therefore encode the new value as a patch: ranges copied from the old value, with literal bytes between them. It
+// finds the ranges by comparing the two values, without knowing their format.
 
 const (
-	// PatchFrom is from how many bytes on a patch is worth it.
+	// PatchFrom is the minimum size in bytes of a value for which a patch pays off.
 	PatchFrom = 256
-	// anchorBytes is how long a piece is that is looked for in the old value: more than an element has by Redis's default
-	// limits, as the values of elements are often equal.
+	// anchorBytes is the length of the anchor, a piece of the new value that is searched for in the old one. It is
+	// longer than an element under Redis's default limits, because elements often have equal values.
 	anchorBytes = 160
-	// maxShift is how far from its place it is looked for, besides by how much the lengths differ.
+	// maxShift is how far from its expected offset an anchor is searched for, in addition to the difference in length.
 	maxShift = 2 * anchorBytes
-	// maxHalvings bounds the search: so many times a stretch with differences is cut in two.
+	// maxSplitDepth limits how many times a span that contains differences is split in two.
 	maxSplitDepth = 5
 )
 
-// patcher appends the content of an opPatch: for each piece of the old value the new bytes before it, its offset and its
-// length.
+// patcher builds the content of an opPatch. For each range copied from the old value, it writes the literal bytes that
+// precede the range, and the range's offset and length.
 type patcher struct {
 	ops      []byte
 	old, new []byte
-	written  int // bytes of new
+	written  int // length of the prefix of new that has been encoded
 }
 
-// stretch is old[from:to], or new[from:to].
+// span is the range [from, to) of a byte slice.
 type span struct{ from, to int }
 
 func (s span) len() int { return s.to - s.from }
 
-// appendPatch appends the length of new, its checksum, and what makes it of old.
+// appendPatch appends the length and checksum of new, followed by the instructions that build it from old.
 func appendPatch(dst, old, new []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(len(new))), xxh3.Hash(new))
 	p := patcher{ops: dst, old: old, new: new}
@@ -47,7 +47,7 @@ func appendPatch(dst, old, new []byte) []byte {
 	return p.ops
 }
 
-// compare writes the pieces that two stretches have in common.
+// compare encodes the ranges that the span o of the old value and the span n of the new value have in common.
 func (p *patcher) compare(o, n span, depth int) {
 	if same := commonPrefix(p.old[o.from:o.to], p.new[n.from:n.to]); same > 0 {
 		p.appendCopy(o.from, n.from, same)
@@ -66,8 +66,8 @@ func (p *patcher) compare(o, n span, depth int) {
 	}
 }
 
-// locate returns where the old stretch has the anchor that begins at an offset of the new value. If it has not, it
-// returns the same place.
+// locate returns the offset within the span o of the anchor that starts at offset at of the new value. If the anchor is
+// not found, it returns the same relative offset.
 func (p *patcher) locate(o, n span, at int) int {
 	anchor, same, grown := p.new[at:at+anchorBytes], o.from+at-n.from, n.len()-o.len()
 	for _, offset := range [...]int{same, same - grown} {
@@ -82,14 +82,14 @@ func (p *patcher) locate(o, n span, at int) int {
 	return same
 }
 
-// piece writes that new has n bytes of old at an offset, and the bytes before them.
+// appendCopy encodes the literal bytes up to inNew, followed by a copy of n bytes from offset inOld of the old value.
 func (p *patcher) appendCopy(inOld, inNew, n int) {
 	p.ops = appendText(p.ops, p.new[p.written:inNew])
 	p.ops = binary.AppendUvarint(binary.AppendUvarint(p.ops, uint64(inOld)), uint64(n))
 	p.written = inNew + n
 }
 
-// steps are how many bytes samePrefix and sameSuffix compare at a time, as long as they are equal.
+// compareStrides lists the block sizes in which commonPrefix and commonSuffix compare, from largest to smallest.
 var compareStrides = [...]int{1024, 64, 8, 1}
 
 func commonPrefix(a, b []byte) (n int) {
@@ -110,8 +110,8 @@ func commonSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// patch carries out an opPatch. It does not check the elements of the result, which would take ten times as long: the
-// checksum tells that it is the value that the writer has.
+// patch applies an opPatch. It does not validate the elements of the result, which would take ten times as long,
+// because the checksum shows that the result equals the sender's value.
 func (m *Import) patch() bool {
 	m.closeCurrent()
 	k, ok := m.key()
@@ -144,8 +144,8 @@ func (m *Import) patch() bool {
 	return true
 }
 
-// ReportRepacked reports a change of each key of ks that is a small collection here or in old, and has other bytes there. ks has
-// replaced old, and has the same values, but later records of them depend on their form.
+// ReportRepacked reports a change for each key that is a small collection in ks or in old and is encoded differently in
+// the two. It is called when ks replaces old with the same values, because later records depend on the exact encoding.
 func ReportRepacked(old, ks *Keyspace) {
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {

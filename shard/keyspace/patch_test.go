@@ -9,7 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// patched records the change of a small collection from old to new, and returns the record and a copy that has old.
+// recordPatch records the change of a small collection from old to new. It returns the operations and a keyspace that
+// still holds old.
 func recordPatch(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	ks, copied := New(0, 1<<14, 1), New(0, 1<<14, 1)
 	defer ks.Close()
@@ -24,7 +25,8 @@ func recordPatch(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	return r.Drain(), copied, k
 }
 
-// TestPatch: a patch makes the new value of the old one, however they differ, and is never much longer than that.
+// TestPatch verifies that a patch turns the old value into the new one, however they differ, and is never much longer
+// than the new value.
 func TestPatch(t *testing.T) {
 	text := rapid.SliceOfN(rapid.ByteRange('a', 'c'), 1, 300)
 	rapid.Check(t, func(t *rapid.T) {
@@ -40,13 +42,13 @@ func TestPatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := copied.Arena.Val(copied.lookup(&k)); !bytes.Equal(got, new) || len(ops) > len(new)+800 {
-			t.Fatalf("%d bytes of operations make %q, want %q", len(ops), got, new)
+			t.Fatalf("%d bytes of operations produce %q, want %q", len(ops), got, new)
 		}
 	})
 }
 
-// TestPatchIsShort: an element that is added, removed, changed or moved costs about its length, wherever it is, also
-// where all values are equal.
+// TestPatchIsShort verifies that adding, removing, changing or moving an element gives a short patch wherever the
+// element is, even if all values are equal.
 func TestPatchIsShort(t *testing.T) {
 	var elements [][]byte
 	for i := range 500 {
@@ -67,24 +69,25 @@ func TestPatchIsShort(t *testing.T) {
 		}
 		ops, copied, _ := recordPatch(pack(elements), pack(list))
 		if copied.Close(); len(ops) > 1024 {
-			t.Fatalf("%d bytes", len(ops))
+			t.Fatalf("the patch has %d bytes", len(ops))
 		}
 	})
 }
 
-// TestPatchOfAnotherValue: a patch is refused, and changes nothing, if it is damaged or is not of the value that is there.
+// TestInvalidPatchIsRejected verifies that a patch is rejected, and changes nothing, if it is truncated or was made for
+// a different value.
 func TestInvalidPatchIsRejected(t *testing.T) {
 	old := bytes.Repeat([]byte("0123456789"), 50)
 	ops, copied, k := recordPatch(old, append([]byte("new"), old...))
 	defer copied.Close()
 	for n := 1; n < len(ops); n++ {
 		if NewImport(copied, &Makers{}).Apply(ops[:n]) == nil {
-			t.Errorf("%d of %d bytes are enough", n, len(ops))
+			t.Errorf("a patch truncated to %d of %d bytes was accepted", n, len(ops))
 		}
 	}
 	old[400]++
 	copied.PutPacked(&k, copied.lookup(&k), Hash, old, 0)
 	if NewImport(copied, &Makers{}).Apply(ops) == nil || !bytes.Equal(copied.Arena.Val(copied.lookup(&k)), old) {
-		t.Error("another value was patched")
+		t.Error("the patch was applied to a different value")
 	}
 }

@@ -5,20 +5,20 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A lookup waits for memory up to three times: for its slot's table, a group of that,
-// and the record. In a large keyspace that is most of a short command's time. A caller
-// with many keys to look up prefetches for all of them first, so that the waits overlap.
+// A lookup can miss the CPU cache up to three times: on the slot's table, on a group in that table, and on the record.
+// In a large keyspace, those misses take most of a short command's time. A caller with many keys to look up prefetches
+// all of them first, so that the misses overlap.
 
 const (
-	// MaxPrefetch is how many keys are prefetched at once.
+	// MaxPrefetch is the maximum number of keys that are prefetched together.
 	MaxPrefetch = 16
-	// prefetchFrom is how many keys a database must have. Fewer keys are in the processor's
-	// caches anyway.
+	// prefetchMinKeys is the number of keys that a database must hold for prefetching to pay off. Fewer keys are in the
+	// CPU caches anyway.
 	prefetchMinKeys = 64
 )
 
-// Prefetcher loads into the processor's cache what lookups of keys need. The caller owns
-// their keyspaces. It is reused, and not safe for concurrent use.
+// Prefetcher loads the memory that key lookups will need into the CPU cache. The caller must have exclusive access to
+// the keyspaces. A Prefetcher can be reused, and is not safe for concurrent use.
 type Prefetcher struct {
 	list [MaxPrefetch]lookup
 	n    int
@@ -29,7 +29,7 @@ type lookup struct {
 	key Key
 }
 
-// Add adds a key, without a copy of its name. With MaxPrefetch keys it does nothing.
+// Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued.
 func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 	if a.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
 		return
@@ -41,7 +41,7 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 	a.n++
 }
 
-// Prefetch adds the key of the first of these operations, which are for m.
+// AddFirstOp queues the key of the first operation in ops, which m is about to apply.
 func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
 	data.PrefetchSlice(m.puts)
 	data.PrefetchSlice(m.ks.dbs[0].occupied)
@@ -55,7 +55,7 @@ func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
 	}
 }
 
-// Fetch begins to load what the lookups of the keys need, and forgets the keys.
+// Fetch starts loading the memory that lookups of the queued keys will read, and empties the queue.
 func (a *Prefetcher) Fetch() {
 	list := a.list[:a.n]
 	if len(list) > 1 {
@@ -69,21 +69,23 @@ func (a *Prefetcher) Fetch() {
 			list[i].ks.PrefetchRecord(&list[i].key)
 		}
 	}
-	clear(list) // names are the caller's memory
+	clear(list) // the names point into the caller's memory
 	a.n = 0
 }
 
-// PrefetchFields begins to load what every command reads of the keyspace itself, which PrefetchTable reads too.
+// PrefetchFields starts loading the fields of the keyspace that every command reads, including those that PrefetchTable
+// reads.
 func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].expiryCursor) }
 
-// PrefetchWrite begins to load what a change needs besides its key's record. Call it some time after PrefetchFields.
+// PrefetchWrite starts loading the memory that a write needs in addition to its key's record. Call it some time after
+// PrefetchFields.
 func (ks *Keyspace) PrefetchWrite() {
 	data.PrefetchSlice(ks.observers)
 	data.PrefetchSlice(ks.scratchKey.Name)
 	data.PrefetchSlice(ks.dbs[0].occupied)
 }
 
-// Prefetch begins to load the memory for the journal's first entry.
+// Prefetch starts loading the memory for the journal's first entry.
 func (j *Journal) Prefetch() {
 	data.PrefetchSlice(j.undo)
 	if data.PrefetchSlice(j.bytes); cap(j.bytes) > lineBytes {
@@ -93,7 +95,7 @@ func (j *Journal) Prefetch() {
 
 const lineBytes = 64
 
-// PrefetchTable begins to load the table of the key's slot, which PrefetchGroup reads.
+// PrefetchTable starts loading the table of the key's slot, which PrefetchGroup reads.
 func (k *Key) PrefetchTable(ks *Keyspace) {
 	if d := &ks.dbs[k.DB]; d.keys > 0 {
 		data.PrefetchAll(d.table(ks, k))
@@ -101,20 +103,21 @@ func (k *Key) PrefetchTable(ks *Keyspace) {
 	}
 }
 
-// PrefetchPage begins to load what PrefetchRecord reads besides the group. Call it some time after PrefetchGroup.
+// PrefetchPage starts loading the memory that PrefetchRecord reads in addition to the group. Call it some time after
+// PrefetchGroup.
 func (k *Key) PrefetchPage(ks *Keyspace) {
 	if d := &ks.dbs[k.DB]; d.keys > 0 {
 		d.table(ks, k).PrefetchPage(ks.Arena, k.Hash)
 	}
 }
 
-// PrefetchGroup begins to load the group of the key's table; false: there is none.
+// PrefetchGroup starts loading the key's group in its table. It returns false if there is no such group.
 func (ks *Keyspace) PrefetchGroup(k *Key) bool {
 	d := &ks.dbs[k.DB]
 	return d.keys > 0 && d.table(ks, k).PrefetchGroup(k.Hash)
 }
 
-// PrefetchRecord begins to load the key's record. Call it some time after PrefetchGroup.
+// PrefetchRecord starts loading the key's record. Call it some time after PrefetchGroup.
 func (ks *Keyspace) PrefetchRecord(k *Key) {
 	if d := &ks.dbs[k.DB]; d.keys > 0 {
 		d.table(ks, k).PrefetchRecord(ks.Arena, k.Hash)

@@ -7,26 +7,26 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Recorder records the changes of a keyspace, as operations for an Import. A copy that is given all
-// records is equal to the keyspace. The Recorder notes which keys change, and reads their values when
-// Cut makes a record: so a key that a command changes ten times is in its record once. Of a large
-// value it records only the parts that have changed.
+// Recorder records the changes to a keyspace as operations for an Import. A copy that applies all records is equal to
+// the keyspace.
+//
+// The Recorder only notes which keys change, and reads their values when Drain builds a record, so a key that a command
+// changes ten times appears in the record once. For a large value, it records only the parts that have changed.
 type Recorder struct {
 	// PatchFrom, if not 0, is from how many bytes on a small collection that changes is written as a patch.
 	PatchFrom int
 
 	writer
-	oldValues     []byte             // see touched.before
-	keys          map[touchedKey]int // index in touched, if there are more than fewTouched
+	oldValues     []byte             // see keyChanges.before
+	keys          map[touchedKey]int // indexes into touched; used only with more than maxUnindexedKeys keys
 	touched       []keyChanges
-	sized         int // how many of touched are counted in due
-	pendingBytes  int // about how many bytes of operations they will be
+	sized         int // number of elements of touched that are included in pendingBytes
+	pendingBytes  int // approximate size of the operations that they will produce
 	stopObserving func()
-	// held tells whether a running saga holds the key, or, with nil, all keys. Its changes are written
-	// when it ends, see free. held itself is nil if there are no sagas.
+	// locked reports whether a running saga holds the key or, if k is nil, all keys. The saga's changes are written
+	// when it ends; see writeKey. The field is nil if there are no sagas.
 	locked func(k *Key) bool
-	// postpone, if not nil, is called before a key is written, and returns true if the key is not to be
-	// written now.
+	// postpone, if not nil, is called before a key is written. If it returns true, the key is not written now.
 	postpone func(t *keyChanges, r data.Ref) bool
 }
 
@@ -35,21 +35,21 @@ type touchedKey struct {
 	name string
 }
 
-// touched describes the changes of a key since the last record.
+// keyChanges describes the changes to one key since the last record.
 type keyChanges struct {
-	key      Key // owns its name
+	key      Key // owns the memory of its name
 	whole    bool
 	expiry   bool
-	from, to int       // bytes of a string have changed, if to > 0
-	before   span      // of Recorder.befores: the small collection as it was, if it is to be patched
-	elements nameQueue // of a table
+	from, to int       // the changed byte range of a string, if to > 0
+	before   span      // range of Recorder.oldValues that holds the old small collection, if it will be patched
+	elements nameQueue // changed elements of a table
 	edits    [][]byte  // operations on a list
-	object   Object    // the value of elements or edits
-	locked   bool      // the change is a running saga's
-	written  bool      // free has written it
+	object   Object    // the value to which elements or edits apply
+	locked   bool      // the changes belong to a running saga
+	written  bool      // writeKey has already written the changes
 }
 
-// NewRecorder begins to record the changes of ks. The first record has all of its present data.
+// NewRecorder starts recording the changes to ks. The first record contains all of its current data.
 func NewRecorder(ks *Keyspace) *Recorder {
 	r := NewDetachedRecorder(ks)
 	for db := range ks.dbs {
@@ -61,22 +61,23 @@ func NewRecorder(ks *Keyspace) *Recorder {
 	return r
 }
 
-// NewNotes returns a Recorder that does not observe ks: its owner calls its methods of Observer.
+// NewDetachedRecorder returns a Recorder that is not registered as an observer of ks. The caller must forward the
+// Observer calls to it.
 func NewDetachedRecorder(ks *Keyspace) *Recorder {
 	return &Recorder{writer: writer{ks: ks}, keys: map[touchedKey]int{}}
 }
 
-// Reuse makes a Recorder of NewNotes, all of whose changes were cut, one for another keyspace.
+// SetKeyspace reassigns a detached Recorder to another keyspace. All of its changes must have been drained.
 func (r *Recorder) SetKeyspace(ks *Keyspace) { r.ks = ks }
 
-// Close ends the recording.
+// Close stops recording.
 func (r *Recorder) Close() { r.stopObserving() }
 
-// keptOps is how much memory for operations is kept, in bytes.
+// maxReusedOpsBytes is the largest operation buffer that is kept for reuse.
 const maxReusedOpsBytes = 1 << 20
 
-// Cut returns the operations for all changes since the last call, nil if there are none. They are valid
-// until the next change.
+// Drain returns the operations for all changes since the last call. The result is empty if there were none, and is
+// valid until the next change.
 func (r *Recorder) Drain() []byte {
 	if len(r.touched) > 0 {
 		r.writePending()
@@ -88,15 +89,15 @@ func (r *Recorder) Drain() []byte {
 	return ops
 }
 
-// Touched calls f with the keys that the next record will have.
+// EachTouched calls f for each key that the next record will contain.
 func (r *Recorder) EachTouched(f func(k *Key)) {
 	for i := range r.touched {
 		f(&r.touched[i].key)
 	}
 }
 
-// settle writes the operations for touched keys. It leaves out those of a running saga, unless that
-// holds all keys.
+// writePending writes the operations for all touched keys. It skips keys that belong to a running saga, unless that
+// saga holds the lock on all keys.
 func (r *Recorder) writePending() {
 	kept, all := 0, r.locked == nil || r.locked(nil)
 	for i := range r.touched {
@@ -112,19 +113,21 @@ func (r *Recorder) writePending() {
 	for i := kept; i < len(r.touched); i++ {
 		t := &r.touched[i]
 		name, elements := t.key.Name, t.elements
-		if *t = (keyChanges{}); i < maxUnindexedKeys { // whose memory is used again
+		if *t = (keyChanges{}); i < maxUnindexedKeys { // keep the buffers of the first entries for reuse
 			elements.clear()
 			t.key.Name, t.elements = name, elements
 		}
 	}
 	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
-	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxSpare { // no key is held where there are patches
+	// Safe, because a Recorder that writes patches never has locked keys.
+	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxSpare {
 		r.oldValues = nil
 	}
 	r.index(0)
 }
 
-// free writes the key's changes now: with held those of a running saga, else those of others.
+// writeKey writes the key's changes now. If locked is true it writes only changes that belong to a saga, and otherwise
+// only those that do not.
 func (r *Recorder) writeKey(k *Key, locked bool) {
 	if t := r.find(k); t != nil && t.locked == locked {
 		r.write(t)
@@ -133,13 +136,14 @@ func (r *Recorder) writeKey(k *Key, locked bool) {
 	}
 }
 
-// fewTouched is up to how many keys find needs no map: as many as a group of sagas usually has on a shard.
+// maxUnindexedKeys is the number of keys up to which find uses a linear search. It is about as many as a batch of sagas
+// usually touches on one shard.
 const maxUnindexedKeys = 64
 
-// partDue is what a part of a value adds to due, besides its bytes.
+// partOverheadBytes is the amount that each part of a value adds to pendingBytes, in addition to its own bytes.
 const partOverheadBytes = 64
 
-// weigh returns about how many bytes settle would write.
+// estimatePending returns the approximate number of bytes that writePending would write.
 func (r *Recorder) estimatePending() int {
 	for ; r.sized < len(r.touched); r.sized++ {
 		t := &r.touched[r.sized]
@@ -154,7 +158,7 @@ func (r *Recorder) estimatePending() int {
 	return r.pendingBytes
 }
 
-// find returns the changes of the key, nil if there are none.
+// find returns the key's pending changes, or nil if it has none.
 func (r *Recorder) find(k *Key) *keyChanges {
 	if len(r.touched) > maxUnindexedKeys {
 		if at, found := r.keys[touchedKey{k.DB, string(k.Name)}]; found {
@@ -171,7 +175,7 @@ func (r *Recorder) find(k *Key) *keyChanges {
 	return nil
 }
 
-// index updates keys for touched[from:].
+// index updates r.keys for r.touched[from:].
 func (r *Recorder) index(from int) {
 	if from <= maxUnindexedKeys {
 		from = 0
@@ -240,7 +244,7 @@ func (r *Recorder) Renamed(from, to *Key) {
 	r.ops = appendText(append(r.ops, to.DB), to.Name)
 }
 
-// part returns the changes of the key's large value, nil if it will be written as a whole.
+// objectChanges returns the pending changes to the key's large value, or nil if the whole value will be written.
 func (r *Recorder) objectChanges(k *Key, of Object) *keyChanges {
 	t := r.touch(k)
 	if t.whole = t.whole || t.before.to > 0 || t.object != nil && t.object != of; t.whole {
@@ -250,7 +254,7 @@ func (r *Recorder) objectChanges(k *Key, of Object) *keyChanges {
 	return t
 }
 
-// edit adds an operation on a list, and returns its length.
+// edit adds a list operation and returns its length.
 func (t *keyChanges) edit(op []byte) int {
 	t.edits = append(t.edits, op)
 	return len(op)
@@ -298,7 +302,7 @@ func (r *Recorder) Swapped(a, b int) {
 	r.remapDatabases(at)
 }
 
-// identity is opDatabases without a change.
+// identityMapping is the argument of an opDatabases that changes nothing.
 var identityMapping = func() (all [Databases]byte) {
 	for i := range all {
 		all[i] = byte(i)
@@ -311,7 +315,7 @@ func (r *Recorder) remapDatabases(at [Databases]byte) {
 	r.ops = append(append(r.ops, opDatabases), at[:]...)
 }
 
-// write writes the operations that bring a key of the copy to its present value.
+// write writes the operations that bring a key in the copy up to date.
 func (r *Recorder) write(t *keyChanges) {
 	ks := r.ks
 	at := ks.lookup(&t.key)

@@ -10,10 +10,9 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// TestManyShardsTakeLittleMore holds what few keys take in 256 shards against 16, as the arenas
-// count it.
+// TestManyShardsTakeLittleMore compares the arena memory that a small data set needs in 256 shards and in 16.
 func TestManyShardsTakeLittleMore(t *testing.T) {
-	const spare = 16 << 10 // bytes that a shard may take beyond its part of the data
+	const spare = 16 << 10 // allowed overhead per shard, in bytes
 	value := strings.Repeat("x", 4000)
 	resident := func(shards, keys, least, most int) (bytes int64) {
 		all := make([]*keyspace.Keyspace, shards)
@@ -35,7 +34,7 @@ func TestManyShardsTakeLittleMore(t *testing.T) {
 		few, many := resident(16, c.keys, c.least, c.most), resident(256, c.keys, c.least, c.most)
 		t.Logf("%d keys of %d to %d bytes: %d KiB in 16 shards, %d KiB in 256", c.keys, c.least, c.most, few>>10, many>>10)
 		if allowed := few*3/2 + 256*spare; many > allowed {
-			t.Errorf("%d keys of %d to %d bytes take %d bytes in 16 shards, %d in 256, want %d at most", c.keys, c.least, c.most, few, many, allowed)
+			t.Errorf("%d keys of %d to %d bytes take %d bytes in 16 shards and %d in 256, want at most %d", c.keys, c.least, c.most, few, many, allowed)
 		}
 	}
 }

@@ -6,63 +6,61 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// Walk copies a keyspace while it serves. The copy is a sequence of operations for an Import. The
-// walk goes over all keys in the order of Scan; its frontier is how far it has come. When a key
-// behind the frontier changes, the change follows as an operation. One ahead of it is copied when
-// the walk reaches it. So the copy is exact once the walk is at its end and Next has no more.
+// SnapshotScan copies a keyspace while it keeps serving, as a sequence of operations for an Import. The scan visits all
+// keys in Scan order, and its cursor marks how far it has got. A change to a key behind the cursor is sent as a further
+// operation, while a key ahead of the cursor is simply copied when the scan reaches it. The copy is therefore
+// consistent once the cursor has reached the end and Next has nothing more to return.
 //
-// Changes of a running saga follow when that ends, see Free. Until then the copy has the values
-// from before.
+// The changes of a running saga are sent when it ends; see KeyUnlocked. Until then the copy keeps the earlier values.
 //
-// The frontier also goes through large values: there it is an element, an index or an offset, see
-// inside.
+// The cursor also moves through large values, where it is an element, an index or an offset; see valueCursor.
 type SnapshotScan struct {
 	ks      *Keyspace
-	changes *Recorder // changes behind the frontier; the walk writes its operations there too
+	changes *Recorder // changes behind the cursor; also buffers the scan's own operations
 	dbs     [Databases]*cursor
-	value   *valueCursor // the large value that the frontier is in, nil: none
-	// held tells whether a running saga may have changed the key; nil: all keys.
+	value   *valueCursor // the large value that the cursor is in, or nil
+	// locked reports whether a running saga may have changed the key or, if k is nil, all keys.
 	locked        func(k *Key) bool
-	blocked       bool   // the frontier waits in a large value that is held
-	sent          int    // keys
-	flushes       uint64 // each has made the walk begin anew in a database
-	avgKeyBytes   int    // average bytes of the last keys
-	spare         []byte // memory for operations
+	blocked       bool   // the cursor is waiting inside a large value that is locked
+	sent          int    // number of keys copied
+	flushes       uint64 // number of times that a flush restarted the scan of a database
+	avgKeyBytes   int    // average encoded size of the most recent keys
+	spare         []byte // reusable buffer for operations
 	refs          []data.Ref
 	stopObserving func()
 }
 
-// frontier is how far a walk is in a database.
+// cursor is the progress of a scan in one database.
 type cursor struct {
-	pos     uint64 // the walk has passed the keys before it
-	visited int    // how many these are
-	// pending are keys that the walk has passed but not copied yet. The copy will get their values
-	// of that time.
+	pos     uint64 // the scan has passed all keys before this position
+	visited int    // number of keys passed
+	// pending holds the keys that the scan has passed but not copied yet. They are copied later, with whatever value
+	// they have then.
 	pending  nameQueue
-	deferred nameQueue           // pending once nothing changes any more, see maxAgain
-	locked   map[string]struct{} // pending until the saga ends that has held the key when the walk passed it
-	retries  map[string]int      // how often a large value was pending
+	deferred nameQueue           // keys that become pending once the keyspace is frozen; see maxRetries
+	locked   map[string]struct{} // keys that a saga held when the scan passed them; copied when it ends
+	retries  map[string]int      // how many times each large value has been made pending
 }
 
 const (
-	// walkBatch is how many keys or elements the walk reads at a time, and maxBatches how many such
-	// batches a call of Next has at most.
+	// scanBatch is the number of keys or elements that the scan reads at a time, and maxBatches limits the number of
+	// batches per call of Next.
 	scanBatch  = 128
 	maxBatches = 64
-	// insideFrom is from how many bytes on the frontier goes through a value.
+	// largeValueBytes is the size above which a value is copied in pieces, with the cursor moving through it.
 	largeValueBytes = 64 << 10
-	// maxAtOnce is how many bytes of a changed value are copied at once, which takes about 100 µs. A
+	// maxInlineCopyBytes is the size up to which a changed value is copied in one go, which takes about 100 µs. A
 	// larger value becomes pending.
 	maxInlineCopyBytes = 1 << 20
-	// maxDue is after how many bytes of changes Done writes their operations.
+	// maxPendingBytes is the amount of noted changes at which CommandDone encodes them as operations.
 	maxPendingBytes = 256 << 10
-	// maxAgain is how often a large value that has changed as a whole becomes pending. After that it
-	// waits until nothing changes any more, as else the walk might never end.
+	// maxRetries is how many times a large value that has been replaced becomes pending again. After that it is
+	// deferred until the keyspace is frozen, because otherwise the scan might never finish.
 	maxRetries = 4
 )
 
-// NewWalk begins a walk over ks. held tells whether a running saga may have changed a key, or, with
-// nil, all keys. held itself may be nil if there are no sagas.
+// NewSnapshotScan starts a scan of ks. locked reports whether a running saga may have changed a key or, if the key is
+// nil, all keys. It may be nil if there are no sagas.
 func NewSnapshotScan(ks *Keyspace, locked func(k *Key) bool) *SnapshotScan {
 	if locked == nil {
 		locked = func(*Key) bool { return false }
@@ -77,18 +75,18 @@ func NewSnapshotScan(ks *Keyspace, locked func(k *Key) bool) *SnapshotScan {
 	return w
 }
 
-// Close ends the walk.
+// Close stops the scan.
 func (w *SnapshotScan) Close() { w.stopObserving() }
 
-// Done is to be called after each command. It bounds the memory for changes.
+// CommandDone must be called after each command. It limits the memory used to track changes.
 func (w *SnapshotScan) CommandDone() {
 	if w.changes.estimatePending() > maxPendingBytes {
 		w.changes.writePending()
 	}
 }
 
-// Free is to be called when a saga ends, for each key that it has locked, before another saga can
-// change the key. So a key is copied even if there is always a saga that holds it.
+// KeyUnlocked must be called for each key that a saga had locked when the saga ends, before another saga can change the
+// key. This ensures that a key is copied even if some saga always holds it.
 func (w *SnapshotScan) KeyUnlocked(k *Key) {
 	w.changes.writeKey(k, true)
 	d := w.dbs[k.DB]
@@ -104,13 +102,13 @@ func (w *SnapshotScan) KeyUnlocked(k *Key) {
 	}
 }
 
-// Behind returns about how many bytes of changes wait for Next.
+// PendingBytes returns the approximate size of the changes that Next has not returned yet.
 func (w *SnapshotScan) PendingBytes() int { return len(w.changes.ops) + w.changes.estimatePending() }
 
-// Sent returns how many keys were copied. A large value that is copied again counts again.
+// Sent returns the number of keys copied. A large value counts again each time that it is copied.
 func (w *SnapshotScan) Sent() int { return w.sent }
 
-// Left estimates how many keys are still to be copied. At 0 only changes are left.
+// Remaining estimates the number of keys still to be copied. When it returns 0, only changes remain.
 func (w *SnapshotScan) Remaining() (n int) {
 	for db, d := range w.dbs {
 		n += d.pending.len() + len(d.locked)
@@ -124,7 +122,8 @@ func (w *SnapshotScan) Remaining() (n int) {
 	return n
 }
 
-// Lap returns 0 until the walk has passed all keys. Then it returns a number, which is another one each time that it has had to begin anew.
+// Generation returns 0 until the scan has passed all keys. After that it returns a nonzero number that changes whenever
+// a flush has made the scan restart.
 func (w *SnapshotScan) Generation() uint64 {
 	for _, d := range w.dbs {
 		if d.pos < w.ks.scanEnd() {
@@ -134,13 +133,13 @@ func (w *SnapshotScan) Generation() uint64 {
 	return 1 + w.flushes
 }
 
-// Next returns the operations for all changes since the last call, and for the next keys of the walk.
-// These have about most bytes, or as many as the changes if that is more: so the walk ends however
-// much changes. The operations are valid until the call after the next one.
+// Next returns the operations for all changes since the last call, followed by those for the next keys of the scan. It
+// copies about targetBytes of keys, or as many bytes as there were changes if that is more, so that the scan finishes
+// however high the write rate is. The operations are valid until the second following call.
 //
-// still tells that the keyspace will not change until the walk has ended: then Next also copies large
-// values that have changed too often. more tells whether another call would return more now: the walk
-// has not ended, and sagas do not hold all that is left.
+// frozen means that the keyspace will not change before the scan ends, in which case Next also copies the large values
+// that have changed too often. more reports whether another call would make progress now, that is, whether the scan is
+// unfinished and not blocked by sagas.
 func (w *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, more bool) {
 	if w.locked(nil) {
 		return nil, false
@@ -164,9 +163,9 @@ func (w *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, more bool
 	return ops, more
 }
 
-// Finish copies what is left, as the keyspace does not change during the call, and tells whether the copy is exact
-// now. It is not while sagas hold something that the walk has not copied. write gets the operations, which are valid
-// during the call. With much left this takes long: see Left and Behind.
+// Finish copies everything that remains and reports whether the copy is now consistent. It is not while sagas hold keys
+// that the scan has not copied. The keyspace must not change during the call. write receives the operations, which are
+// valid only while it runs. Finish takes a long time if much remains; see Remaining and PendingBytes.
 func (w *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 	for {
 		ops, more := w.Next(maxInlineCopyBytes, true)
@@ -178,7 +177,7 @@ func (w *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 	}
 }
 
-// step copies the next piece; false: there is none now.
+// step copies the next piece. It returns false if there is nothing to copy right now.
 func (w *SnapshotScan) step(end int) bool {
 	if w.value != nil {
 		if w.blocked = w.locked(&w.value.key); !w.blocked {
@@ -203,8 +202,8 @@ func (w *SnapshotScan) step(end int) bool {
 	return false
 }
 
-// read moves the frontier over the next keys of a database, and copies them, until there are about end
-// bytes of operations. Keys that are large, or do not fit any more, become pending.
+// read advances the cursor over the next keys of a database and copies them, until there are about end bytes of
+// operations. Keys that are large or no longer fit become pending.
 func (w *SnapshotScan) read(db int, d *cursor, end int) {
 	r := w.changes
 	before := len(r.ops)
@@ -225,7 +224,7 @@ func (w *SnapshotScan) read(db int, d *cursor, end int) {
 	w.avgKeyBytes = (len(r.ops) - before) / max(len(w.refs), 1)
 }
 
-// isHeld tells whether a saga holds the key, which is then pending until that ends.
+// deferIfLocked reports whether a saga holds the key and, if so, postpones the key until that saga ends.
 func (w *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
 	if !w.locked(k) {
 		return false
@@ -237,7 +236,7 @@ func (w *SnapshotScan) deferIfLocked(d *cursor, k *Key) bool {
 	return true
 }
 
-// send copies a pending key as it is now.
+// copyKey copies the current value of a pending key.
 func (w *SnapshotScan) copyKey(k *Key) {
 	d := w.dbs[k.DB]
 	switch r := w.ks.lookup(k); {
@@ -254,8 +253,7 @@ func (w *SnapshotScan) copyKey(k *Key) {
 	}
 }
 
-// exceeds tells whether the value of record r has more than that many bytes, and the frontier can go
-// through it.
+// exceeds reports whether the value of record r is larger than the given size and can be copied in pieces.
 func (w *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
 	if o := w.ks.Object(r); o != nil {
 		return o.MemBytes() > int64(bytes)
@@ -263,8 +261,7 @@ func (w *SnapshotScan) exceeds(bytes int, r data.Ref) bool {
 	return !w.ks.IsPacked(r) && len(w.ks.Arena.Val(r)) > bytes
 }
 
-// postpone makes a key pending if its change is too large to be copied at once, and tells whether it
-// did.
+// postpone makes a key pending if its change is too large to copy in one go, and reports whether it did.
 func (w *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
 	if t.to-t.from <= maxInlineCopyBytes && !(t.whole && w.exceeds(maxInlineCopyBytes, r)) {
 		return false
@@ -284,14 +281,14 @@ func (w *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
 	return true
 }
 
-// passed tells whether the walk has copied the key, so that its changes must follow.
+// copied reports whether the scan has copied the key, in which case changes to it must be recorded.
 func (w *SnapshotScan) copied(k *Key) bool {
 	d := w.dbs[k.DB]
 	_, locked := d.locked[string(k.Name)]
 	return k.position() < d.pos && !locked && !d.pending.has(k.Name) && !d.deferred.has(k.Name)
 }
 
-// within tells whether the frontier is in the key's value.
+// inValue reports whether the cursor is inside the key's value.
 func (w *SnapshotScan) inValue(k *Key) bool {
 	return w.value != nil && w.value.key.Hash == k.Hash && w.value.key.DB == k.DB && bytes.Equal(w.value.key.Name, k.Name)
 }

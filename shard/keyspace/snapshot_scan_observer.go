@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// tail records the changes behind a walk's frontier.
+// scanObserver records the changes behind a scan's cursor.
 type scanObserver struct{ *SnapshotScan }
 
 var _ Observer = scanObserver{}
 
-// follows tells whether a change that is about to be made must be recorded. If it is a saga's, earlier
-// changes of others are written first, as they must not wait until the saga ends.
+// mustRecord reports whether a change that is about to be made to k must be recorded. If the change belongs to a saga,
+// earlier changes to the key are written first, because they must not wait for the saga to end.
 func (w scanObserver) mustRecord(k *Key) bool {
 	if !w.copied(k) {
 		return false
@@ -28,7 +28,7 @@ func (w scanObserver) Key(k *Key) {
 		return
 	}
 	if w.inValue(k) {
-		w.value = nil // its value is about to be replaced
+		w.value = nil // the value is about to be replaced
 	}
 	w.changes.Key(k)
 }
@@ -36,7 +36,8 @@ func (w scanObserver) Key(k *Key) {
 // Packed implements Observer.
 func (w scanObserver) Packed(k *Key, _ []byte) { w.Key(k) }
 
-// Expiry implements Observer. Each part of a large value has its expiry, so that needs no record.
+// Expiry implements Observer. While the cursor is inside the key's value, the change needs no record, because every
+// piece carries the current expiry.
 func (w scanObserver) Expiry(k *Key) {
 	if w.mustRecord(k) && !w.inValue(k) {
 		w.changes.Expiry(k)
@@ -57,9 +58,9 @@ func (w scanObserver) Bytes(k *Key, from, to int) {
 	w.changes.Bytes(k, from, to)
 }
 
-// Renamed implements Observer. The copy can rename the key only if it has its present value.
+// Renamed implements Observer. The copy can replay the rename only if it already has the key's current value.
 func (w scanObserver) Renamed(from, to *Key) {
-	w.changes.writePending() // then it is known which keys are pending
+	w.changes.writePending() // determines which keys are pending
 	if w.mustRecord(from) && w.mustRecord(to) && !w.inValue(from) && !w.locked(from) && !w.locked(to) {
 		w.changes.Renamed(from, to)
 		return
@@ -110,7 +111,7 @@ func (w scanObserver) Replaced(k *Key, of ListObject, i int, val []byte) {
 	}
 }
 
-// Flushed implements Observer. The walk begins anew in that database.
+// Flushed implements Observer. The scan of that database starts over.
 func (w scanObserver) Flushed(db int) {
 	w.changes.Flushed(db)
 	w.dbs[db] = &cursor{}
@@ -120,7 +121,7 @@ func (w scanObserver) Flushed(db int) {
 	}
 }
 
-// Swapped implements Observer. The saga that swaps has locked all keys, so no other holds any.
+// Swapped implements Observer. The saga that swaps holds the lock on all keys, so no other saga holds any.
 func (w scanObserver) Swapped(a, b int) {
 	w.changes.Swapped(a, b)
 	w.dbs[a], w.dbs[b] = w.dbs[b], w.dbs[a]

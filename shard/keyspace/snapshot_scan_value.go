@@ -6,15 +6,15 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// inside is the frontier in a large value.
+// valueCursor is the position of the cursor inside a large value.
 type valueCursor struct {
-	key     Key    // owns its name
-	destKey *Key   // the key of the copy, if that has another one
-	started bool   // the copy has a part of it
-	at      int    // how many elements of a list, or bytes of a string, are copied
-	pos     uint64 // the elements of a table before this position of a scan are copied
-	next    []byte // the parts of a Parted before this name are copied
-	batch   int    // how many elements of a table have about insideFrom bytes
+	key     Key    // owns the memory of its name
+	destKey *Key   // the key to use in the copy, if it differs
+	started bool   // part of the value has been copied
+	at      int    // number of list elements or string bytes copied
+	pos     uint64 // table elements before this scan position have been copied
+	next    []byte // parts of an OrderedObject before this name have been copied
+	batch   int    // number of table elements that take about largeValueBytes
 }
 
 func scanPosition(h uint64) uint64 { return h >> (64 - data.ScanBits) }
@@ -27,8 +27,8 @@ func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
 	return in
 }
 
-// goInside copies the next part of a large value, until there are end bytes of operations. Each part
-// begins with the key and its expiry.
+// scanValue copies the next piece of a large value, until there are end bytes of operations. Each piece starts with the
+// key and its expiry.
 func (w *SnapshotScan) scanValue(end int) {
 	in, r, more := w.value, w.changes, false
 	at := w.ks.lookup(&in.key)
@@ -67,7 +67,7 @@ func (w *SnapshotScan) scanValue(end int) {
 	}
 }
 
-// readElements copies the next elements of a table, and tells whether there are more.
+// readElements copies the next elements of a table and reports whether more remain.
 func (w *SnapshotScan) readElements(o TableObject) (more bool) {
 	in, a := w.value, w.ks.Arena
 	w.refs = w.refs[:0]

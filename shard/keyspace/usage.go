@@ -2,9 +2,9 @@ package keyspace
 
 import "unsafe"
 
-// SetHeapBytes records that the Object which embeds l now takes n bytes on Go's heap, not including its data.Table, which
-// charges itself. An Object calls it after every change. The bytes count toward the arena's footprint only while a key
-// has the Object, because the garbage collector frees them as soon as the Object is dropped.
+// SetHeapBytes records that the Object that embeds l now uses n bytes of the Go heap, not including its data.Table,
+// which accounts for itself. An Object calls it after every change. The bytes count toward the arena's footprint only
+// while the Object is stored under a key, because the garbage collector frees them as soon as the Object is dropped.
 func (ks *Keyspace) SetHeapBytes(l *Link, n int64) {
 	if l.at != 0 {
 		ks.Arena.AddHeapBytes(n - l.heapBytes)
@@ -19,8 +19,8 @@ func (ks *Keyspace) chargeObjectIndex() {
 	ks.objectIndexBytes = now
 }
 
-// maxIdleObjectSlots is how many slots a keyspace without Objects keeps until the next Trim, so that creating and deleting
-// one value in turn does not allocate them each time.
+// maxIdleObjectSlots is the number of slots that a keyspace without Objects keeps until the next Trim, so that
+// repeatedly creating and deleting one value does not reallocate them each time.
 const maxIdleObjectSlots = 64
 
 // releaseIdleObjectIndex frees the slots for Objects if none of them is in use.
@@ -31,7 +31,7 @@ func (ks *Keyspace) releaseIdleObjectIndex() {
 	}
 }
 
-// Trim frees memory that the keyspace only keeps for reuse. It is to be called now and then.
+// Trim frees memory that the keyspace keeps only for reuse. It should be called periodically.
 func (ks *Keyspace) Trim() {
 	ks.releaseIdleObjectIndex()
 	ks.Arena.Trim()

@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// The encoding of keys and values in operations and images.
+// This file encodes keys and values for operations and images.
 
-// writer writes operations.
+// writer encodes operations.
 type writer struct {
 	ks  *Keyspace
 	ops []byte
@@ -24,7 +24,7 @@ func (w *writer) put(k *Key, at data.Ref) {
 	w.ops = w.ks.appendValue(w.ops, at)
 }
 
-// open writes an opOpen. fresh is 1 if the value begins anew.
+// open writes an opOpen. fresh is 1 to start a new value and 0 to keep the existing one.
 func (w *writer) open(k *Key, at data.Ref, fresh byte) {
 	w.appendHeader(opOpen, k)
 	w.ops = append(w.ks.appendAttributes(w.ops, at), fresh)
@@ -73,13 +73,13 @@ func appendElements(arena *data.Arena, dst []byte, o Object) []byte {
 	return dst
 }
 
-// appendAttributes appends kind and form, expiry and clock.
+// appendAttributes appends the kind and form, expiry and access clock of record r.
 func (ks *Keyspace) appendAttributes(dst []byte, r data.Ref) []byte {
 	dst = binary.AppendUvarint(append(dst, ks.form(r)), uint64(ks.Arena.Expiry(r)))
 	return binary.AppendUvarint(dst, uint64(ks.Arena.Clock(r)))
 }
 
-// form returns kind and form.
+// form returns the byte that encodes the kind and form of record r.
 func (ks *Keyspace) form(r data.Ref) byte {
 	switch kind := ks.Kind(r); {
 	case kind == String:

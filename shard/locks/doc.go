@@ -1,14 +1,12 @@
-// Package locks has the key locks of one shard: which keys sagas have locked, and who waits for
-// them in which order.
+// Package locks implements the lock table of one shard: which keys sagas have locked, and which sagas and commands are
+// waiting for them.
 //
-// A lock is on one key, or on all keys of the shard. It is exclusive, but sagas that only read can
-// share the lock of a key. Sagas keep their locks until they end. A single command takes no lock:
-// it waits until the key is free, and runs.
+// A lock covers one key or all keys of the shard. Locks are exclusive, except that read-only sagas can share the lock
+// on a key. Sagas hold their locks until they end. A standalone command takes no lock: it waits until its key is free
+// and then runs.
 //
-// Each key has a queue of waiters, ordered by rank: sagas by age, and commands by arrival, behind
-// the sagas that were known when they came. So an older saga never waits behind a younger one, and
-// nobody is overtaken for ever.
+// Each key has a queue of waiters, ordered by rank. Sagas are ranked by age, and commands by arrival, behind the sagas
+// that were known when they arrived. An older saga therefore never waits behind a younger one, and no waiter starves.
 //
-// The package does not decide which saga must give way. The engine does (wound-wait by age), which
-// asks for the Holders of a lock.
+// The package does not resolve deadlocks. The engine does that by wound-wait, using Table.Holders.
 package locks

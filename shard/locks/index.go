@@ -6,30 +6,30 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// index finds the entries of single keys. It is a hash table with chains through the entries, and uses their memory again, so
-// that to lock and unlock a key allocates nothing.
+// index maps keys to their entries. It is a chained hash table that reuses entries, so that locking and unlocking a key
+// does not allocate.
 type index struct {
-	buckets         []*entry // a power of two, at least as many as entries
+	buckets         []*entry // the length is a power of two, and at least the number of entries
 	len             int
-	spare           *entry // a chain
+	spare           *entry // free list
 	spares          int
-	ignoredHashBits uint8 // how many bits of hashes tests ignore, so that keys collide
+	ignoredHashBits uint8 // set by tests to force collisions
 }
 
 const (
 	minBuckets = 8
-	// keptName is how many bytes for a name a spare entry keeps.
+	// maxReusedNameBytes is the largest name buffer that a spare entry keeps.
 	maxReusedNameBytes = 256
 )
 
-// hash ignores the database, as a saga rarely has one name in two databases.
+// hash ignores the database, because a saga rarely uses the same name in two databases.
 func (x *index) hash(key Key, seed uint64) uint64 {
 	return xxh3.HashStringSeed(key.Name, seed) >> x.ignoredHashBits
 }
 
 func (x *index) bucket(hash uint64) **entry { return &x.buckets[hash&uint64(len(x.buckets)-1)] }
 
-// find returns the entry of a key, nil if there is none.
+// find returns the entry for a key, or nil.
 func (x *index) find(key Key, hash uint64) *entry {
 	if x.len == 0 {
 		return nil
@@ -71,7 +71,8 @@ func (x *index) grow() {
 	}
 }
 
-// makeSpares makes as many entries as are in use. Each has room for one sharer, and for a name of so many bytes.
+// makeSpares allocates as many spare entries as there are entries in use. Each has capacity for one sharer and for a
+// name of the given length.
 func (x *index) makeSpares(name int) {
 	entries := make([]entry, min(max(x.len, 1), maxSpare))
 	sharers, names := make([]uint64, len(entries)), make([]byte, len(entries)*name)
@@ -82,7 +83,7 @@ func (x *index) makeSpares(name int) {
 	x.spares = len(entries)
 }
 
-// remove removes an entry that nobody holds or waits for.
+// remove removes an entry that has no holders or waiters.
 func (x *index) remove(e *entry) {
 	at := x.bucket(e.hash)
 	for *at != e {
@@ -106,7 +107,7 @@ func (x *index) all() iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		for _, e := range x.buckets {
 			for e != nil {
-				next := e.next // grow changes it
+				next := e.next // read first, because grow relinks e
 				if !yield(e) {
 					return
 				}

@@ -7,54 +7,55 @@ import (
 	"unsafe"
 )
 
-// Key is what a lock is on: one key of a database or, with All, every key of every database.
+// Key identifies what a lock covers: one key of a database or, if All is set, every key of every database.
 type Key struct {
 	Name string
 	DB   uint8
 	All  bool
 }
 
-// KeyOf returns a key without a copy of its name, so it is valid as long as name does not change. A Table copies the names that it keeps.
+// KeyOf returns a Key that aliases name, so it is valid only as long as name does not change. A Table copies the names
+// that it retains.
 func KeyOf(db int, name []byte) Key {
 	return Key{DB: uint8(db), Name: unsafe.String(unsafe.SliceData(name), len(name))}
 }
 
-// Table has the locks of a shard. Its zero value is empty.
+// Table holds the locks of a shard. The zero value is an empty table. It is not safe for concurrent use.
 type Table struct {
-	// Seed is the seed for hashes of keys.
+	// Seed is the seed for hashing keys.
 	Seed uint64
 
-	keys        index // keys that are locked or waited for, without All
+	keys        index // individual keys that are locked or waited for
 	allKeys     entry // the lock on all keys
 	owners      SagaMap[uint64, claims]
-	held        int // locks held, without whole; a shared one counts for each holder
-	multiShared int // keys that several sagas share
+	held        int // locks held on individual keys; a shared lock counts once per holder
+	multiShared int // keys with more than one sharer
 	waiting     int // waiters in all queues
 
 	youngest uint64 // the youngest saga seen
 	arrivals uint64
-	dirty    []*entry // from dirtyAt on: entries whose waiters may go on
+	dirty    []*entry // dirty[dirtyAt:] are the entries whose waiters may be able to proceed
 	dirtyAt  int
 	allDirty bool
 
-	// Memory for new claims, so that a saga without contention allocates nothing.
+	// Spare claims, so that an uncontended saga does not allocate.
 
-	spare  *claims // a chain
+	spare  *claims // free list
 	spares int
 }
 
-// maxSpare bounds the number of spare entries, and of spare claims.
+// maxSpare limits the number of spare entries and of spare claims.
 const maxSpare = 1024
 
 type entry struct {
 	name    []byte
 	hash    uint64
-	next    *entry   // in its bucket, or among the spare ones
-	owner   uint64   // who holds it exclusively, 0: nobody
-	sharers []uint64 // who share it
+	next    *entry   // next in the bucket or in the free list
+	owner   uint64   // the exclusive holder, or 0
+	sharers []uint64 // the holders of a shared lock
 	queue   []Waiter
 	db      uint8
-	dirty   bool // it is in Table.dirty
+	dirty   bool // the entry is in Table.dirty
 }
 
 func (e *entry) held() bool { return e.owner != 0 || len(e.sharers) > 0 }
@@ -63,31 +64,31 @@ func (e *entry) heldBy(owner uint64) bool {
 	return e.owner == owner || slices.Contains(e.sharers, owner)
 }
 
-// claims are the locks that a saga holds, and those that it waits for.
+// claims lists the locks that a saga holds and those that it is waiting for.
 type claims struct {
 	keys  []*entry
 	waits []Key
-	next  *claims // among the spare ones
+	next  *claims // link in the free list
 }
 
-// Waiter is a saga or a command in a queue.
+// Waiter is a saga or a command in a lock's queue.
 type Waiter struct {
 	Key   Key
-	Owner uint64 // 0: a command
-	// Run runs the command; nil for a saga.
+	Owner uint64 // the saga, or 0 for a command
+	// Run runs the command. It is nil for a saga.
 	Run    func()
 	rank   rank
 	shared bool
 }
 
-// rank orders waiters, the smallest first.
+// rank orders waiters. Lower ranks go first.
 type rank struct{ age, arrival uint64 }
 
 func (r rank) before(o rank) bool {
 	return r.age < o.age || r.age == o.age && r.arrival < o.arrival
 }
 
-// Len returns how many locks are held or waited for.
+// Len returns the number of locks that are held or waited for.
 func (t *Table) Len() int {
 	n := t.held + t.waiting
 	if t.allKeys.owner != 0 {
@@ -96,8 +97,7 @@ func (t *Table) Len() int {
 	return n
 }
 
-// Held tells whether a command on key must wait: somebody holds, or waits for, a lock that conflicts
-// with it.
+// Blocks reports whether a command on key must wait, because a conflicting lock is held or waited for.
 func (t *Table) Blocks(key Key) bool {
 	if key.All {
 		return t.Len() > 0
@@ -108,7 +108,7 @@ func (t *Table) Blocks(key Key) bool {
 	return t.find(key) != nil
 }
 
-// Shared tells whether only sagas that share the key hold it, and nobody waits for it.
+// OnlyShared reports whether the key is held only by shared locks and has no waiters.
 func (t *Table) OnlyShared(key Key) bool {
 	if key.All || t.allKeys.owner != 0 || len(t.allKeys.queue) > 0 {
 		return false
@@ -117,7 +117,7 @@ func (t *Table) OnlyShared(key Key) bool {
 	return e != nil && len(e.sharers) > 0 && len(e.queue) == 0
 }
 
-// Taken tells whether a saga has locked the key.
+// Locked reports whether a saga holds a lock on the key.
 func (t *Table) Locked(key Key) bool {
 	if t.allKeys.owner != 0 {
 		return true
@@ -126,11 +126,11 @@ func (t *Table) Locked(key Key) bool {
 	return e != nil && e.held()
 }
 
-// Crowded tells whether several sagas share a key.
+// HasSharedKeys reports whether any key is shared by more than one saga.
 func (t *Table) HasSharedKeys() bool { return t.multiShared > 0 }
 
-// Alone makes the shared lock of a saga exclusive. If others share the key, the saga loses its lock
-// and is queued for an exclusive one; then Alone returns false.
+// Upgrade ensures that owner is the only holder of a key that it shares. If other sagas share the key too, owner gives
+// up its lock and is queued for an exclusive one, and Upgrade returns false.
 func (t *Table) Upgrade(key Key, owner uint64) bool {
 	e := t.find(key)
 	if e == nil || len(e.sharers) < 2 || !e.heldBy(owner) {
@@ -150,13 +150,14 @@ func (t *Table) Wait(key Key, run func()) {
 	t.enqueue(Waiter{Key: key, Run: run, rank: rank{t.youngest, t.arrivals}})
 }
 
-// Acquire locks key for a saga. It returns false if the saga must wait: then it is queued, and Next
-// returns it when it has the lock. If the saga has the lock already, that stays as it is.
+// Acquire locks key exclusively for a saga. If the saga must wait, Acquire queues it and returns false, and Next
+// returns it once it holds the lock. A lock that the saga already holds is left as it is.
 func (t *Table) Acquire(key Key, owner uint64) bool {
 	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}})
 }
 
-// Share is Acquire for a shared lock on one key. All locks of a saga are shared, or none.
+// AcquireShared is like Acquire, but takes a shared lock on one key. A saga's locks must be either all shared or all
+// exclusive.
 func (t *Table) AcquireShared(key Key, owner uint64) bool {
 	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shared: true})
 }
@@ -192,16 +193,16 @@ func (t *Table) acquire(w Waiter) bool {
 	return false
 }
 
-// Give locks a key for owner before all who wait for it. Nobody may hold it.
+// ForceAcquire locks key for owner ahead of all waiters. It panics if the key is already locked.
 func (t *Table) ForceAcquire(key Key, owner uint64) {
 	if t.Locked(key) {
-		panic("locks: given twice: " + key.Name)
+		panic("locks: ForceAcquire of a locked key: " + key.Name)
 	}
 	t.youngest = max(t.youngest, owner)
 	t.addHolder(t.entry(key), &Waiter{Owner: owner})
 }
 
-// Keys calls f with each key that owner has locked, without All.
+// Keys calls f for each individual key that owner has locked.
 func (t *Table) Keys(owner uint64, f func(Key)) {
 	if c := t.owners.Get(owner); c != nil {
 		for _, e := range c.keys {
@@ -212,7 +213,7 @@ func (t *Table) Keys(owner uint64, f func(Key)) {
 	}
 }
 
-// Release releases all locks of owner, and removes it from all queues.
+// Release releases all locks of owner and removes it from all queues.
 func (t *Table) Release(owner uint64) {
 	c := t.owners.Get(owner)
 	if c == nil {
@@ -239,13 +240,13 @@ func (t *Table) Release(owner uint64) {
 	}
 }
 
-// Stirred tells whether Next may find somebody, as locks were released or queues have changed.
+// MayHaveRunnable reports whether Next might return a waiter, because locks have been released or queues have changed.
 func (t *Table) MayHaveRunnable() bool {
 	return len(t.dirty) > 0 || t.allDirty || len(t.allKeys.queue) > 0
 }
 
-// Next removes the next waiter that can go on from its queue. Call it after locks were released, until
-// ok is false. A saga has its lock then. A command is to be run at once, before any other call.
+// Next dequeues and returns the next waiter that can proceed. After releasing locks, call it until ok is false. A
+// returned saga holds its lock. A returned command must be run immediately, before any other call on the table.
 func (t *Table) Next() (w Waiter, ok bool) {
 	t.expandAllDirty()
 	for t.dirtyAt < len(t.dirty) {
@@ -274,8 +275,7 @@ func (t *Table) Next() (w Waiter, ok bool) {
 	return Waiter{}, false
 }
 
-// Expel removes all commands from their queues, and returns their Run functions in the order of their
-// arrival.
+// RemoveCommands removes all commands from their queues and returns their Run functions in order of arrival.
 func (t *Table) RemoveCommands() (runs []func()) {
 	var out []Waiter
 	remove := func(e *entry) {
@@ -300,7 +300,7 @@ func (t *Table) RemoveCommands() (runs []func()) {
 	return runs
 }
 
-// Holders appends to dst the sagas whose locks conflict with key, without owner, in order of age.
+// Holders appends to dst the sagas other than owner whose locks conflict with key, oldest first.
 func (t *Table) Holders(dst []uint64, key Key, owner uint64) []uint64 {
 	if t.allKeys.owner != 0 && t.allKeys.owner != owner {
 		dst = append(dst, t.allKeys.owner)
@@ -316,11 +316,11 @@ func (t *Table) Holders(dst []uint64, key Key, owner uint64) []uint64 {
 			dst = append(dst, o)
 		}
 	}
-	slices.Sort(dst) // map order must not have effects
+	slices.Sort(dst) // map iteration order must not affect the result
 	return dst
 }
 
-// holders appends the holders of e, without owner, in order of age.
+// holders appends the holders of e other than owner, oldest first.
 func (e *entry) holders(dst []uint64, owner uint64) []uint64 {
 	if e.owner != 0 && e.owner != owner {
 		return append(dst, e.owner)
@@ -335,14 +335,14 @@ func (e *entry) holders(dst []uint64, owner uint64) []uint64 {
 	return dst
 }
 
-// Outranked tells whether a saga older than owner waits for key.
+// HasOlderWaiter reports whether a saga older than owner is waiting for key.
 func (t *Table) HasOlderWaiter(key Key, owner uint64) bool {
 	older := func(q []Waiter) bool { return len(q) > 0 && q[0].Owner != 0 && q[0].Owner < owner }
 	e := t.find(key)
 	return older(t.allKeys.queue) || e != nil && older(e.queue)
 }
 
-// Waits returns the keys that owner waits for, nil if there are none.
+// WaitingFor returns the keys that owner is waiting for, or nil.
 func (t *Table) WaitingFor(owner uint64) []Key {
 	if t.waiting == 0 {
 		return nil

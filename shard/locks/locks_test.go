@@ -12,8 +12,8 @@ func key(name string) Key { return Key{Name: name} }
 
 var all = Key{All: true}
 
-// granted runs the table until nobody can go on and tells who did, in order:
-// sagas as their number, commands as they were named.
+// granted calls Next until no waiter can proceed and returns those that did, in order: sagas by number and commands by
+// name.
 func granted(t *Table) string {
 	var names []string
 	for {
@@ -37,39 +37,39 @@ func command(name string) func() { return func() { lastCommand = name } }
 func expect(t *testing.T, what, got, want string) {
 	t.Helper()
 	if got != want {
-		t.Errorf("%s: %q, want %q", what, got, want)
+		t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }
 
-// expectNothing is for the end, when all have released what they had.
+// expectNothing checks that the table is empty after all locks have been released.
 func expectNothing(t *testing.T, l *Table) {
 	t.Helper()
 	expect(t, "at the end", granted(l), "")
 	if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 {
-		t.Errorf("left over: %+v", l)
+		t.Errorf("table is not empty: %+v", l)
 	}
 }
 
 func TestQueueOrder(t *testing.T) {
 	var l Table
-	for _, what := range []string{"a free key", "one's own key"} {
+	for _, what := range []string{"a free key", "a key that is already held by the same saga"} {
 		if !l.Acquire(key("a"), 5) {
-			t.Fatalf("%s was not taken at once", what)
+			t.Fatalf("%s was not granted immediately", what)
 		}
 	}
 	l.Wait(key("a"), command("x"))
 	if l.Acquire(key("a"), 7) || l.Acquire(key("a"), 3) {
-		t.Fatal("a key that is held was taken")
+		t.Fatal("a locked key was granted")
 	}
 	l.Wait(key("a"), command("y"))
-	expect(t, "while it is held", granted(&l), "")
+	expect(t, "while the key is locked", granted(&l), "")
 	l.Release(5)
-	expect(t, "the older saga first", granted(&l), "3")
+	expect(t, "the older saga goes first", granted(&l), "3")
 	l.Release(3)
-	// x came when 5 was the youngest known, so before 7; y after it.
-	expect(t, "then by arrival", granted(&l), "x 7")
+	// x arrived when 5 was the youngest known saga, so it precedes 7. y arrived after 7.
+	expect(t, "then in order of arrival", granted(&l), "x 7")
 	l.Release(7)
-	expect(t, "at last", granted(&l), "y")
+	expect(t, "last waiter", granted(&l), "y")
 	expectNothing(t, &l)
 }
 
@@ -78,29 +78,29 @@ func TestAllKeys(t *testing.T) {
 	l.Acquire(key("a"), 1)
 	l.Acquire(key("b"), 2)
 	if l.Acquire(all, 3) {
-		t.Fatal("all keys were taken while some are held")
+		t.Fatal("the lock on all keys was granted while some keys are locked")
 	}
 	if l.Acquire(key("c"), 4) {
-		t.Fatal("a younger saga overtook the one that waits for all keys")
+		t.Fatal("a younger saga overtook the waiter for all keys")
 	}
 	if !l.Acquire(key("d"), 2) {
-		t.Fatal("an older saga was stopped by a younger one that only waits")
+		t.Fatal("an older saga was blocked by a younger waiter")
 	}
 	l.Wait(key("e"), command("e"))
 	if !l.Blocks(key("e")) || !l.Blocks(all) {
-		t.Error("who comes later must wait too")
+		t.Error("later commands are not blocked")
 	}
 	l.Release(1)
-	expect(t, "one is still held", granted(&l), "")
+	expect(t, "one key is still locked", granted(&l), "")
 	l.Release(2)
-	expect(t, "all are free", granted(&l), "3")
+	expect(t, "all keys are free", granted(&l), "3")
 	if !l.Locked(key("zz")) {
-		t.Error("the holder of all keys holds each")
+		t.Error("the lock on all keys does not cover a single key")
 	}
 	l.Release(3)
-	expect(t, "after all keys", granted(&l), "4 e")
+	expect(t, "after the lock on all keys", granted(&l), "4 e")
 	l.Release(4)
-	expect(t, "nobody is left", granted(&l), "")
+	expect(t, "no waiters remain", granted(&l), "")
 }
 
 func TestCanceledWaiters(t *testing.T) {
@@ -109,13 +109,13 @@ func TestCanceledWaiters(t *testing.T) {
 	l.Acquire(all, 2)
 	l.Acquire(key("b"), 3)
 	l.Release(2)
-	expect(t, "whom the waiter for all keys has stopped", granted(&l), "3")
+	expect(t, "the saga that the waiter for all keys had blocked", granted(&l), "3")
 	l.Acquire(key("a"), 4)
 	l.Release(4)
 	l.Release(1)
 	l.Release(3)
 	if granted(&l); l.Len() != 0 || l.keys.len != 0 {
-		t.Errorf("left over: %+v", l)
+		t.Errorf("table is not empty: %+v", l)
 	}
 }
 
@@ -124,40 +124,40 @@ func TestHolders(t *testing.T) {
 	for owner := uint64(9); owner > 3; owner-- {
 		l.Acquire(key(fmt.Sprint("k", owner)), owner)
 	}
-	expect(t, "of all keys", fmt.Sprint(l.Holders(nil, all, 5)), "[4 6 7 8 9]")
-	expect(t, "of one key", fmt.Sprint(l.Holders(nil, key("k4"), 5)), "[4]")
-	expect(t, "of one's own", fmt.Sprint(l.Holders(nil, key("k5"), 5)), "[]")
+	expect(t, "holders of all keys", fmt.Sprint(l.Holders(nil, all, 5)), "[4 6 7 8 9]")
+	expect(t, "holders of one key", fmt.Sprint(l.Holders(nil, key("k4"), 5)), "[4]")
+	expect(t, "holders of the saga's own key", fmt.Sprint(l.Holders(nil, key("k5"), 5)), "[]")
 }
 
 func TestSharedKey(t *testing.T) {
 	var l Table
 	if !l.AcquireShared(key("a"), 5) || !l.AcquireShared(key("a"), 6) || !l.AcquireShared(key("a"), 5) {
-		t.Fatal("those who share do not stop each other")
+		t.Fatal("shared locks blocked each other")
 	}
 	if l.Acquire(key("a"), 7) {
-		t.Fatal("a key that others share was taken")
+		t.Fatal("a shared key was granted exclusively")
 	}
 	if l.AcquireShared(key("a"), 8) {
-		t.Fatal("a younger one overtook one that waits")
+		t.Fatal("a younger saga overtook a waiter")
 	}
 	if !l.AcquireShared(key("a"), 4) {
-		t.Fatal("an older one was stopped by a younger one that only waits")
+		t.Fatal("an older saga was blocked by a younger waiter")
 	}
 	l.Wait(key("a"), command("x"))
 	if !l.Locked(key("a")) || !l.HasSharedKeys() {
-		t.Error("a shared key is taken")
+		t.Error("a shared key is not reported as locked and shared")
 	}
-	expect(t, "who is in the way", fmt.Sprint(l.Holders(nil, key("a"), 5)), "[4 6]")
+	expect(t, "conflicting holders", fmt.Sprint(l.Holders(nil, key("a"), 5)), "[4 6]")
 	l.Release(4)
 	l.Release(6)
-	expect(t, "one still has it", granted(&l), "")
+	expect(t, "one sharer remains", granted(&l), "")
 	l.Release(5)
-	expect(t, "one alone", granted(&l), "7")
+	expect(t, "the exclusive waiter", granted(&l), "7")
 	l.AcquireShared(key("a"), 9)
 	l.Release(7)
-	expect(t, "then all who share, and the command behind those it has met", granted(&l), "8")
+	expect(t, "the sharer that preceded the command", granted(&l), "8")
 	l.Release(8)
-	expect(t, "and who came later", granted(&l), "x 9")
+	expect(t, "the command and the later sharer", granted(&l), "x 9")
 	l.Release(9)
 	expectNothing(t, &l)
 }
@@ -169,21 +169,21 @@ func TestUpgrade(t *testing.T) {
 	}
 	l.AcquireShared(key("b"), 5)
 	if !l.Upgrade(key("b"), 5) || !l.Upgrade(key("zz"), 5) {
-		t.Error("nobody is in the way")
+		t.Error("Upgrade failed without other sharers")
 	}
 	if l.Upgrade(key("a"), 5) {
-		t.Error("others still have the key")
+		t.Error("Upgrade succeeded despite other sharers")
 	}
 	l.AcquireShared(key("a"), 6)
 	l.Release(3)
-	expect(t, "one still has it", granted(&l), "")
+	expect(t, "one sharer remains", granted(&l), "")
 	l.Release(7)
-	expect(t, "nobody has it", granted(&l), "5")
+	expect(t, "no sharers remain", granted(&l), "5")
 	if !l.Upgrade(key("a"), 5) || l.HasSharedKeys() {
-		t.Error("it has the key alone")
+		t.Error("the saga does not hold the key exclusively")
 	}
 	l.Release(5)
-	expect(t, "who came later", granted(&l), "6")
+	expect(t, "the later sharer", granted(&l), "6")
 	l.Release(6)
 	expectNothing(t, &l)
 }
@@ -195,23 +195,24 @@ func TestForceAcquireByYoungerSaga(t *testing.T) {
 	l.Release(1)
 	l.ForceAcquire(key("a"), 3)
 	if !l.HasOlderWaiter(key("a"), 3) {
-		t.Error("an older saga waits for the key")
+		t.Error("HasOlderWaiter = false while an older saga waits")
 	}
-	expect(t, "while it has it", granted(&l), "")
+	expect(t, "while the younger saga holds the key", granted(&l), "")
 	l.Release(3)
-	expect(t, "after it", granted(&l), "2")
+	expect(t, "after it releases the key", granted(&l), "2")
 	if l.HasOlderWaiter(key("a"), 1) {
-		t.Error("nobody waits any more")
+		t.Error("HasOlderWaiter = true without waiters")
 	}
 }
 
-// TestRandom holds the table against what must be true of any: nobody holds
-// what conflicts, each waiter that is left is stopped by a holder or by one that
-// ranks before it, and when all have released, nothing is left.
+// TestRandom checks the table's invariants under random operations: conflicting locks are never held together, every
+// remaining waiter is blocked by a holder or by a waiter that ranks before it, and the table is empty once all locks
+// are released.
 func TestRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		l := Table{Seed: seed, keys: index{ignoredHashBits: uint8(seed%2) * 63}} // with two hashes for all, or as many as there are
+		// Odd seeds leave only two distinct hashes.
+		l := Table{Seed: seed, keys: index{ignoredHashBits: uint8(seed%2) * 63}}
 		ran, waited := 0, 0
 		random := func() Key {
 			if rng.IntN(8) == 0 {
@@ -244,7 +245,7 @@ func TestRandom(t *testing.T) {
 			granted(&l)
 		}
 		if l.Len() != 0 || l.keys.len != 0 || l.owners.Len() != 0 || ran != waited {
-			t.Fatalf("seed %d: left over: %+v; %d of %d commands ran", seed, l, ran, waited)
+			t.Fatalf("seed %d: table is not empty: %+v; %d of %d commands ran", seed, l, ran, waited)
 		}
 	}
 }
@@ -260,34 +261,34 @@ func checkInvariants(t *testing.T, l *Table) {
 		holders := e.holders(nil, 0)
 		held += len(holders)
 		if w := l.allKeys.owner; w != 0 && slices.ContainsFunc(holders, func(o uint64) bool { return o != w }) {
-			t.Fatalf("%v hold %q, and %d all keys", holders, k.Name, w)
+			t.Fatalf("%v hold %q while %d holds all keys", holders, k.Name, w)
 		}
 		if e.owner != 0 && len(e.sharers) > 0 {
-			t.Fatalf("%d has %q alone, and %v share it", e.owner, k.Name, e.sharers)
+			t.Fatalf("%d holds %q exclusively while %v share it", e.owner, k.Name, e.sharers)
 		}
 		if len(holders) == 0 && len(e.queue) == 0 {
-			t.Fatalf("%q is kept for nobody", k.Name)
+			t.Fatalf("the entry for %q has no holders or waiters", k.Name)
 		}
 		if !slices.IsSortedFunc(e.queue, func(a, b Waiter) int { return int(a.rank.age) - int(b.rank.age) }) {
 			t.Fatalf("the queue of %q is out of order", k.Name)
 		}
 		free := l.allKeys.owner == 0 && len(e.queue) > 0 && (!e.held() || e.owner == 0 && e.queue[0].shared)
 		if free && (len(l.allKeys.queue) == 0 || e.queue[0].rank.before(l.allKeys.queue[0].rank)) {
-			t.Fatalf("the first waiter of %q waits for nobody", k.Name)
+			t.Fatalf("nothing blocks the first waiter for %q", k.Name)
 		}
 	}
 	if multiShared != l.multiShared {
-		t.Fatalf("%d keys have several holders, %d are counted", multiShared, l.multiShared)
+		t.Fatalf("%d keys have several holders, but the count is %d", multiShared, l.multiShared)
 	}
 	if held != l.held {
-		t.Fatalf("%d keys are held, %d are counted", held, l.held)
+		t.Fatalf("%d locks are held, but the count is %d", held, l.held)
 	}
 	if q := l.allKeys.queue; len(q) > 0 && l.canGrantAll(q[0].Owner) {
-		t.Fatal("the first waiter for all keys waits for nobody")
+		t.Fatal("nothing blocks the first waiter for all keys")
 	}
 }
 
-// BenchmarkUncontended is a saga that locks ten free keys and ends.
+// BenchmarkUncontended measures a saga that locks ten free keys and releases them.
 func BenchmarkUncontended(b *testing.B) {
 	var l Table
 	keys := make([]Key, 10)
@@ -304,7 +305,7 @@ func BenchmarkUncontended(b *testing.B) {
 	}
 }
 
-// BenchmarkHot is a command that waits at a key with a thousand others.
+// BenchmarkHot measures a command that waits for a key together with a thousand others.
 func BenchmarkHot(b *testing.B) {
 	var l Table
 	l.Acquire(key("hot"), 1)
@@ -333,20 +334,20 @@ func TestRemoveCommands(t *testing.T) {
 	for _, run := range l.RemoveCommands() {
 		run()
 	}
-	expect(t, "in their order", strings.Join(ran, " "), "x y z")
-	expect(t, "sagas stay", granted(&l), "")
+	expect(t, "commands in order of arrival", strings.Join(ran, " "), "x y z")
+	expect(t, "sagas stay queued", granted(&l), "")
 	l.Release(5)
-	expect(t, "and go on", granted(&l), "7")
+	expect(t, "the first saga proceeds", granted(&l), "7")
 	l.Release(7)
-	expect(t, "one after the other", granted(&l), "8")
+	expect(t, "the second saga proceeds", granted(&l), "8")
 	l.Release(8)
-	expect(t, "until nobody is left", granted(&l), "")
+	expect(t, "no waiters remain", granted(&l), "")
 	if l.Len() != 0 {
-		t.Errorf("left over: %+v", l)
+		t.Errorf("table is not empty: %+v", l)
 	}
 }
 
-// The caller's memory may change as soon as a call returns.
+// TestNamesAreCopied verifies that the caller may reuse a key's memory as soon as a call returns.
 func TestNamesAreCopied(t *testing.T) {
 	var l Table
 	name := []byte("a")
@@ -355,9 +356,9 @@ func TestNamesAreCopied(t *testing.T) {
 	name[0] = 'b'
 	l.Release(1)
 	if w, ok := l.Next(); !ok || w.Key.Name != "a" || !l.Locked(w.Key) || l.Locked(Key{Name: "b"}) {
-		t.Errorf("%+v goes on: %v", w, ok)
+		t.Errorf("Next() = %+v, %v", w, ok)
 	}
 	if n := testing.AllocsPerRun(10, func() { l.Acquire(KeyOf(0, name), 3); l.Release(3) }); n > 0 {
-		t.Errorf("a lock takes %v allocations", n)
+		t.Errorf("locking a key made %v allocations", n)
 	}
 }

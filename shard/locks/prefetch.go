@@ -2,8 +2,8 @@ package locks
 
 import "github.com/troupedb/troupe/shard/data"
 
-// Prefetch begins to load what is so many pointers away from the table, from 1 on, and needed when a saga locks
-// a few keys, or releases those that it has. The caller has prefetched what is nearer.
+// Prefetch starts loading the memory that a saga needs to lock a few keys or to release its locks, depth pointers away
+// from the table. depth starts at 1. The caller must already have prefetched the lower depths.
 func (t *Table) Prefetch(owner uint64, depth int) {
 	c := t.owners.Get(owner)
 	if c == nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// admits tells whether neither a holder nor an earlier waiter for all keys stops w from having the key
-// of e. It does not check the waiters of that key.
+// canGrant reports whether w can have the key of e, considering its holders and any earlier waiter for the lock on all
+// keys. It does not consider the key's own queue.
 func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	switch {
 	case e != nil && (e.owner != 0 || len(e.sharers) > 0 && !w.shared):
@@ -18,9 +18,9 @@ func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	return len(t.allKeys.queue) == 0 || w.rank.before(t.allKeys.queue[0].rank)
 }
 
-// wholeFree tells whether nobody but owner (0: nobody) holds a lock. It need not check waiters for single
-// keys: once the dirty queues are done, each of them waits for a holder, or for an earlier waiter
-// for all keys.
+// canGrantAll reports whether no saga other than owner, which may be 0, holds a lock. It can ignore the waiters for
+// individual keys: once the dirty queues have been processed, each of them is waiting for a holder or for an earlier
+// waiter for all keys.
 func (t *Table) canGrantAll(owner uint64) bool {
 	own := 0
 	if c := t.owners.Get(owner); c != nil {
@@ -43,10 +43,10 @@ func (t *Table) claims(owner uint64) *claims {
 	return c
 }
 
-// find returns the entry of a key, nil if there is none.
+// find returns the entry for a key, or nil.
 func (t *Table) find(key Key) *entry { return t.keys.find(key, t.keys.hash(key, t.Seed)) }
 
-// entry returns the entry of a key, a new one if there is none.
+// entry returns the entry for a key, creating it if necessary.
 func (t *Table) entry(key Key) *entry {
 	if key.All {
 		return &t.allKeys
@@ -57,7 +57,7 @@ func (t *Table) entry(key Key) *entry {
 	return t.keys.insert(key, t.keys.hash(key, t.Seed))
 }
 
-// take makes w's saga a holder of e.
+// addHolder makes w's saga a holder of e.
 func (t *Table) addHolder(e *entry, w *Waiter) {
 	if w.shared {
 		if e.sharers = append(e.sharers, w.Owner); len(e.sharers) == 2 {
@@ -73,7 +73,7 @@ func (t *Table) addHolder(e *entry, w *Waiter) {
 	c.keys = append(c.keys, e)
 }
 
-// leave ends owner's lock on e, which is not whole.
+// removeHolder releases owner's lock on e, which must not be t.allKeys.
 func (t *Table) removeHolder(e *entry, owner uint64) {
 	t.held--
 	if e.owner == owner {
@@ -87,7 +87,7 @@ func (t *Table) removeHolder(e *entry, owner uint64) {
 	}
 }
 
-// markDirty removes e if nobody needs it, and else makes Next check its queue.
+// markDirty schedules e's queue to be checked by Next, or removes e if it is no longer needed.
 func (t *Table) markDirty(e *entry) {
 	switch {
 	case e.dirty:
@@ -99,14 +99,14 @@ func (t *Table) markDirty(e *entry) {
 	}
 }
 
-// granted makes w a holder, after it was removed from its queue.
+// grant makes w a holder after it has been removed from its queue.
 func (t *Table) grant(w Waiter) {
 	c := t.claims(w.Owner)
 	c.waits = slices.DeleteFunc(c.waits, func(k Key) bool { return k == w.Key })
 	t.addHolder(t.entry(w.Key), &w)
 }
 
-// enqueue adds w to its key's queue, in the order of rank.
+// enqueue inserts w into its key's queue in rank order.
 func (t *Table) enqueue(w Waiter) {
 	e := t.entry(w.Key)
 	at, _ := slices.BinarySearchFunc(e.queue, w.rank, func(q Waiter, r rank) int {
@@ -143,7 +143,7 @@ func (t *Table) cancel(key Key, owner uint64) {
 	t.markDirty(e)
 }
 
-// spread replaces allDirty by a list of all entries, in the order of their first waiters.
+// expandAllDirty replaces the allDirty flag with a list of all entries, ordered by their first waiters.
 func (t *Table) expandAllDirty() {
 	if !t.allDirty {
 		return
@@ -174,7 +174,7 @@ func (e *entry) first() rank {
 	return rank{}
 }
 
-// prune removes the entry of a key that nobody holds or waits for.
+// prune removes an entry if it has no holders or waiters.
 func (t *Table) prune(e *entry) {
 	if !e.held() && len(e.queue) == 0 {
 		t.keys.remove(e)

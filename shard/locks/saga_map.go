@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// fewSagas is how many sagas a shard usually has at a time.
+// inlineSagas is the number of sagas that a SagaMap stores inline. A shard rarely has more at a time.
 const inlineSagas = 4
 
-// BySaga maps identities of sagas, which are not 0, to values. Its zero value is empty. It keeps the first few in one cache line of its
-// own memory: with Go's maps, the visits of a saga to many shards took an eighth of a node's time.
+// SagaMap maps nonzero saga IDs to values. The zero value is an empty map. The first few entries are stored inline, in
+// one cache line, because with Go maps the lookups of sagas that visit many shards took an eighth of a node's CPU time.
 type SagaMap[ID ~uint64, V any] struct {
-	ids      [inlineSagas]ID // 0: free
+	ids      [inlineSagas]ID // 0 marks a free entry
 	values   [inlineSagas]*V
 	len      int
 	overflow map[ID]*V
@@ -23,7 +23,7 @@ func (m *SagaMap[ID, V]) Len() int { return m.len }
 
 func (m *SagaMap[ID, V]) index(id ID) int { return slices.Index(m.ids[:], id) }
 
-// Get returns the value of a saga, nil if it has none.
+// Get returns the value for a saga, or nil.
 func (m *SagaMap[ID, V]) Get(id ID) *V {
 	if i := m.index(id); i >= 0 {
 		return m.values[i]
@@ -31,7 +31,7 @@ func (m *SagaMap[ID, V]) Get(id ID) *V {
 	return m.overflow[id]
 }
 
-// Put sets the value of a saga, which must not be nil.
+// Put sets the value for a saga. v must not be nil.
 func (m *SagaMap[ID, V]) Put(id ID, v *V) {
 	m.Delete(id)
 	m.len++
@@ -45,7 +45,7 @@ func (m *SagaMap[ID, V]) Put(id ID, v *V) {
 	m.overflow[id] = v
 }
 
-// Delete removes a saga, if it is there.
+// Delete removes a saga, if it is present.
 func (m *SagaMap[ID, V]) Delete(id ID) {
 	if m.Get(id) == nil {
 		return

@@ -21,7 +21,7 @@ func TestSagaMapMatchesMap(t *testing.T) {
 				m.Delete(id)
 			}
 			if m.Get(id) != model[id] || m.Get(0) != nil || m.Len() != len(model) || !maps.Equal(maps.Collect(m.All()), model) {
-				t.Fatalf("%v, want %v", m, model)
+				t.Fatalf("got %v, want %v", m, model)
 			}
 		}
 	})

@@ -1,2 +1,2 @@
-// Package nodetest changes the shards of a node at random, for tests of its log.
+// Package nodetest applies random changes to the shards of a node, for tests of the node's log.
 package nodetest

@@ -18,15 +18,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Node has some shards and a log of their changes. Each shard has all slots.
+// Node is a set of shards that share a log. Each shard covers all slots.
 type Node struct {
 	Log      *changelog.Log
 	Shards   []*shard.Handle
-	Clients  []*enginetest.Harness // of the shards
+	Clients  []*enginetest.Harness // one per shard
 	Rand     *rand.Rand
 	t        testing.TB
 	sagas    uint64
-	prepared []saga // prepared
+	prepared []saga // sagas that are awaiting a decision
 }
 
 type saga struct {
@@ -34,10 +34,10 @@ type saga struct {
 	shards []int
 }
 
-// New returns a node. open opens its shards, which are closed.
+// New returns a Node with the given number of shards. The shards start out closed, and open is called to open each one.
 func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Node {
 	t.Helper()
-	n := &Node{t: t, Rand: r, Log: log, sagas: log.Last()} // so that no identity of an earlier process is used again
+	n := &Node{t: t, Rand: r, Log: log, sagas: log.Last()} // avoids reusing the saga IDs of a previous incarnation
 	actors := system.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(actors.Shutdown)
 	for i := range shards {
@@ -53,7 +53,7 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 	return n
 }
 
-// own takes the ownership of all shards, until release is called.
+// lockShards locks the mailboxes of all shards until release is called.
 func (n *Node) lockShards() (release func()) {
 	for _, h := range n.Shards {
 		for !h.Mailbox.TryLock() {
@@ -67,7 +67,7 @@ func (n *Node) lockShards() (release func()) {
 	}
 }
 
-// Work changes something, sometimes on several shards at once.
+// RandomOp performs a random operation, which sometimes spans several shards.
 func (n *Node) RandomOp() {
 	defer n.lockShards()()
 	i := n.Rand.IntN(len(n.Shards))
@@ -92,7 +92,7 @@ func (n *Node) RandomOp() {
 	}
 }
 
-// Change changes something on a shard.
+// Change makes a random change to shard i.
 func (n *Node) Change(i int) {
 	defer n.lockShards()()
 	n.change(i)
@@ -103,7 +103,7 @@ func (n *Node) change(i int) {
 	n.Clients[i].Engine.Handle(&r) // does nothing if a saga has locked the key
 }
 
-// request is a random change.
+// request returns a random write command.
 func (n *Node) request(i int) engine.Request {
 	k, v, c := n.Rand.IntN(40), n.Rand.IntN(1000), n.Clients[i]
 	line := []string{
@@ -115,7 +115,7 @@ func (n *Node) request(i int) engine.Request {
 	return engine.Request{Cmd: c.Table.Lookup(args[0]), Key: 1, Slot: slot.Of(args[1]), Args: args, Out: &reply.Writer{}, Now: c.Now}
 }
 
-// prepare makes a saga change something on some shards, and prepare.
+// prepare runs a saga that changes a random subset of the shards, and prepares it.
 func (n *Node) prepare() {
 	n.sagas++
 	s := saga{Saga: changelog.Saga{ID: n.sagas + 10, Attempt: n.sagas}}
@@ -130,7 +130,7 @@ func (n *Node) prepare() {
 		t := engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Now: r.Now, First: true}
 		t.Work = engine.Work{Shard: i, Steps: []engine.SagaStep{{Cmd: r.Cmd, Key: 1, Args: r.Args}}}
 		if n.Clients[i].Engine.HandleTask(&t); t.Result != engine.Ran {
-			n.t.Fatalf("result %d", t.Result)
+			n.t.Fatalf("task result = %d, want Ran", t.Result)
 		}
 		s.shards = append(s.shards, i)
 	}
@@ -138,7 +138,7 @@ func (n *Node) prepare() {
 	n.prepared = append(n.prepared, s)
 }
 
-// end ends a prepared saga.
+// decide commits or aborts a prepared saga.
 func (n *Node) decide(i int, commit bool) {
 	s := n.prepared[i]
 	n.prepared = slices.Delete(n.prepared, i, i+1)
@@ -152,7 +152,7 @@ func (n *Node) decide(i int, commit bool) {
 	}
 }
 
-// Conclude ends the prepared sagas.
+// DecideAll commits or aborts all prepared sagas.
 func (n *Node) DecideAll(commit bool) {
 	defer n.lockShards()()
 	for len(n.prepared) > 0 {
@@ -160,7 +160,7 @@ func (n *Node) DecideAll(commit bool) {
 	}
 }
 
-// Prepared returns the sagas that are prepared, in their order.
+// Prepared returns the prepared sagas, in the order in which they were prepared.
 func (n *Node) Prepared() (all []changelog.Saga) {
 	for _, s := range n.prepared {
 		all = append(all, s.Saga)

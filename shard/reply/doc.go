@@ -1,7 +1,6 @@
-// Package reply writes RESP: Writer appends replies of either protocol
-// version to a byte slice that is usually a connection's own output buffer, so
-// a shard's answer is copied once. Error texts that clients see stand in
-// errors.go, equal to Redis's to the byte.
+// Package reply encodes RESP replies. A Writer appends RESP2 or RESP3 values to a byte slice, which is usually the
+// connection's own output buffer, so that a shard's reply is copied only once. The package also defines the error
+// replies that commands share; those that Redis has match its text byte for byte.
 //
-// The encoders of plain RESP2 values are redcon's; what RESP3 adds is ours.
+// Some plain RESP2 values are encoded by the redcon library. The RESP3 encoders are Troupe's own.
 package reply

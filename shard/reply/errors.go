@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// Error is the text of an error reply, code first, without '-' or line break.
+// Error is the text of an error reply. It starts with the error code and excludes the leading '-' and the line break.
 type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// Is tells whether a reply is this error and nothing else.
+// Is reports whether out consists of exactly the error reply e.
 func Is(out []byte, e Error) bool {
 	return len(out) == len(e)+3 && out[0] == '-' && string(out[1:1+len(e)]) == string(e)
 }
 
-// The fixed error texts of Redis 7.0 that more than one command answers with.
+// Error replies that more than one command uses. Where Redis 7.0 has the same error, the text is identical.
 const (
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	ErrSyntax        Error = "ERR syntax error"
@@ -33,7 +33,7 @@ const (
 	ErrMinMaxLex     Error = "ERR min or max not valid string range item"
 	ErrDBIndex       Error = "ERR DB index is out of range"
 	ErrSameObject    Error = "ERR source and destination objects are the same"
-	ErrInternal      Error = "ERR internal error: the command failed and may have been carried out in part"
+	ErrInternal      Error = "ERR internal error: the command failed and may have been partially executed"
 	ErrNoAuth        Error = "NOAUTH Authentication required."
 	ErrNoScript      Error = "NOSCRIPT No matching script. Please use EVAL."
 	ErrExecAbort     Error = "EXECABORT Transaction discarded because of previous errors."
@@ -45,21 +45,21 @@ const (
 	ErrNoSubcommand  Error = "ERR no such subcommand"
 )
 
-// maxEcho is how much of a client's word an error text repeats, as in Redis.
+// maxEcho is the number of bytes of client input that an error message repeats, as in Redis.
 const maxEcho = 128
 
-// WrongArity is the answer to a wrong number of arguments; name is the full
-// name of the command, a subcommand's as "container|sub".
+// WrongArity returns the error for a wrong number of arguments. name is the command's full name, such as "get" or
+// "config|get".
 func WrongArity(name string) Error {
 	return Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// InvalidExpire is the answer to a time to live that cannot be.
+// InvalidExpire returns the error for an invalid expiry time in the named command.
 func InvalidExpire(name string) Error {
 	return Error("ERR invalid expire time in '" + name + "' command")
 }
 
-// UnknownCommand echoes the word and the beginnings of its arguments.
+// UnknownCommand returns the error for an unknown command. It echoes the command name and the start of the arguments.
 func UnknownCommand(args [][]byte) Error {
 	var b strings.Builder
 	b.WriteString("ERR unknown command '")
@@ -82,7 +82,7 @@ func UnknownCommand(args [][]byte) Error {
 	return Error(b.String())
 }
 
-// untilNUL is the part of a word that Redis echoes: up to the first NUL.
+// untilNUL returns the part of an argument that Redis echoes, which ends at the first NUL byte.
 func untilNUL(arg []byte) []byte {
 	if i := bytes.IndexByte(arg, 0); i >= 0 {
 		return arg[:i]
@@ -90,18 +90,17 @@ func untilNUL(arg []byte) []byte {
 	return arg
 }
 
-// UnknownSubcommand is the answer of container (lower or upper case as it is
-// declared) to a subcommand it does not have.
+// UnknownSubcommand returns the error for a subcommand that container does not have. container may be in any case.
 func UnknownSubcommand(container string, sub []byte) Error {
 	return Error("ERR unknown subcommand '" + echo(sub) + "'. Try " + strings.ToUpper(container) + " HELP.")
 }
 
-// SubcommandSyntax is the answer of container, in upper case, to arguments that a subcommand does not take.
+// SubcommandSyntax returns the error for invalid arguments to a subcommand. container must be in upper case.
 func SubcommandSyntax(container string, sub []byte) Error {
 	return Error("ERR unknown subcommand or wrong number of arguments for '" + echo(untilNUL(sub)) + "'. Try " + container + " HELP.")
 }
 
-// Text returns a client's word as an error text repeats it.
+// Text returns a client's argument in the form in which an error message may repeat it.
 func Text(arg []byte) string { return oneLine(untilNUL(arg)) }
 
 func echo(arg []byte) string {
@@ -111,11 +110,10 @@ func echo(arg []byte) string {
 	return oneLine(arg)
 }
 
-// oneLine keeps a client's bytes from ending the error line early.
+// oneLine replaces line breaks with spaces, so that client input cannot terminate an error reply early.
 func oneLine(arg []byte) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(arg))
 }
 
-// ErrShardFull refuses a command that may add data to a shard which has reached data.Capacity.
-const ErrShardFull Error = "OOM command not allowed when the shard of the key is full. Delete keys, or move the data to a " +
-	"cluster with a higher --shards."
+// ErrShardFull rejects a command that may add data to a shard that has reached data.Capacity.
+const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or migrate the data to a cluster with a higher --shards."

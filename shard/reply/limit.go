@@ -1,8 +1,9 @@
 package reply
 
-// A short request can ask for a reply that is far larger than all data, for example by naming one value many times.
-// The Writer is the one place that bounds such replies. Between Limit and EndLimit it drops whatever does not fit and
-// remembers that it did, so commands need no checks of their own. Whoever set the limit discards the incomplete reply.
+// A short request can ask for a reply that is far larger than all data, for example by naming one value many times. The
+// Writer is the one place that bounds such replies. Between Limit and EndLimit it drops whatever does not fit and
+// remembers that it did, so commands need no checks of their own. The code that set the limit discards the incomplete
+// reply.
 
 const (
 	// ErrTooLarge is the response to a command whose reply exceeds the limit.

@@ -5,20 +5,19 @@ import "github.com/troupedb/troupe/shard/data/num"
 // Value is one value of an encoded reply. Kind is its RESP type byte.
 type Value struct {
 	Kind byte
-	Bulk []byte // of a bulk, status, error or other textual value: a view
-	Int  int64  // of an integer
-	Len  int    // elements that follow, of an aggregate (pairs count twice); -1: null
+	Bulk []byte // payload of a bulk string, status, error or other text; points into the input
+	Int  int64  // value of an integer
+	Len  int    // number of elements of an aggregate, with two per pair; -1 for a null
 }
 
-// Null tells whether the value is the absence of one.
+// Null reports whether the value is a null.
 func (v *Value) Null() bool { return v.Len < 0 || v.Kind == '_' }
 
-// IsError tells whether the value is an error reply.
+// IsError reports whether the value is an error reply.
 func (v *Value) IsError() bool { return v.Kind == '-' || v.Kind == '!' }
 
-// Parse reads the first value of b, replies that this program has written
-// itself, and returns what follows. Elements of an aggregate follow it as values.
-// It panics on anything else: b never comes from a client.
+// Parse decodes the first value in b and returns the bytes after it. The elements of an aggregate follow as separate
+// values. b must contain replies that Troupe itself wrote, never client input, because Parse panics on malformed data.
 func Parse(b []byte) (v Value, rest []byte) {
 	end := 1
 	for b[end] != '\r' {
@@ -46,7 +45,7 @@ func Parse(b []byte) (v Value, rest []byte) {
 	return v, rest
 }
 
-// Elements calls f with each element of an array of flat values.
+// Elements calls f for each element of an array that has no nested aggregates.
 func Elements(b []byte, f func(v Value)) {
 	v, rest := Parse(b)
 	for range v.Len {
@@ -64,8 +63,8 @@ func mustInt(line []byte) int64 {
 	return n
 }
 
-// Bulk returns the text of the bulk string at the beginning of b, nil for a null, and its encoded size. b comes from a
-// shard.
+// Bulk returns the payload of the bulk string at the start of b, or nil for a null, and its encoded size. b must be a
+// reply from a shard.
 func Bulk(b []byte) (text []byte, size int) {
 	if b[1] == '-' {
 		return nil, len("$-1\r\n")

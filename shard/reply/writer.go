@@ -9,35 +9,34 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// Protocol versions as HELLO names them.
+// Protocol versions, as used by HELLO.
 const (
 	RESP2 = 2
 	RESP3 = 3
 )
 
-// Writer appends RESP replies to Buf. Its zero value writes RESP2. Each method
-// appends one whole value, except those that announce an aggregate, after which
-// the caller writes the announced number of elements.
+// Writer appends RESP replies to Buf. The zero value writes RESP2. Each method appends one complete value, except for
+// those that write the header of an aggregate, after which the caller must write that many elements.
 type Writer struct {
 	Buf   []byte
 	Proto uint8
-	Errs  uint64 // error replies written so far
-	// After is the position in the node's log that what was written depends on: it must not
-	// leave the node before that is safe. 0: there is none. See package changelog.
+	Errs  uint64 // number of error replies written so far
+	// After is the log position on which the written replies depend, or 0 if there is none. They must not leave the
+	// node until the log is committed up to that position. See package changelog.
 	After uint64
-	// Lent, if not nil, takes large strings where a step only reads them, instead of copies. They
-	// are the shard's memory, and valid until the program's next write.
+	// Borrowed, if not nil, receives views of large strings that a step only reads, so that they are not copied. The
+	// views point into the shard's memory and are valid until the program's next write.
 	Borrowed *[][]byte
 	Budget
 }
 
-// Resp3 tells whether the reader of this reply speaks RESP3.
+// Resp3 reports whether the Writer produces RESP3.
 func (w *Writer) Resp3() bool { return w.Proto == RESP3 }
 
 // OK appends +OK.
 func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
 
-// Simple appends a status reply; s must hold no line break.
+// Simple appends a simple string. s must not contain a line break.
 func (w *Writer) Simple(s string) {
 	if w.fits(len(s)) {
 		w.Buf = redcon.AppendString(w.Buf, s)
@@ -95,8 +94,7 @@ func (w *Writer) bulkHeader(n int) {
 	w.length(n)
 }
 
-// length appends n and a line break; replies are mostly short, so two digits
-// are written without a division loop.
+// length appends n and a line break. Most replies are short, so lengths of up to two digits take a fast path.
 func (w *Writer) length(n int) {
 	switch {
 	case n < 10:
@@ -109,7 +107,7 @@ func (w *Writer) length(n int) {
 	}
 }
 
-// Null appends the absence of a value: $-1, or _ in RESP3.
+// Null appends a null: $-1 in RESP2, or _ in RESP3.
 func (w *Writer) Null() {
 	if !w.fits(0) {
 		return
@@ -121,7 +119,7 @@ func (w *Writer) Null() {
 	w.Buf = append(w.Buf, "$-1\r\n"...)
 }
 
-// NullArray appends the absence of an array: *-1, or _ in RESP3.
+// NullArray appends a null array: *-1 in RESP2, or _ in RESP3.
 func (w *Writer) NullArray() {
 	if !w.fits(0) {
 		return
@@ -133,18 +131,18 @@ func (w *Writer) NullArray() {
 	w.Buf = append(w.Buf, "*-1\r\n"...)
 }
 
-// Array announces n elements.
+// Array appends the header of an array of n elements.
 func (w *Writer) Array(n int) { w.aggregate('*', n) }
 
-// ArrayAt announces an array of n elements that stand in Buf from that offset on: for
-// those who know how many there are only when they have written them.
+// ArrayAt inserts the header of an array of n elements at offset in Buf. It is for callers that know the count only
+// after writing the elements.
 func (w *Writer) ArrayAt(offset, n int) {
 	var head [24]byte
 	digits := num.AppendInt(append(head[:0], '*'), int64(n))
 	w.Buf = slices.Insert(w.Buf, offset, append(digits, '\r', '\n')...)
 }
 
-// Map announces n pairs: %n, or an array of 2n in RESP2.
+// Map appends the header of a map of n pairs or, in RESP2, of an array of 2n elements.
 func (w *Writer) Map(n int) {
 	if w.Resp3() {
 		w.aggregate('%', n)
@@ -153,7 +151,7 @@ func (w *Writer) Map(n int) {
 	w.aggregate('*', 2*n)
 }
 
-// Set announces n elements of a set: ~n, or an array in RESP2.
+// Set appends the header of a set of n elements or, in RESP2, of an array.
 func (w *Writer) Set(n int) {
 	if w.Resp3() {
 		w.aggregate('~', n)
@@ -162,7 +160,7 @@ func (w *Writer) Set(n int) {
 	w.aggregate('*', n)
 }
 
-// Push announces n elements of an out-of-band message: >n, or an array in RESP2.
+// Push appends the header of a push message of n elements or, in RESP2, of an array.
 func (w *Writer) Push(n int) {
 	if w.Resp3() {
 		w.aggregate('>', n)
@@ -179,13 +177,13 @@ func (w *Writer) aggregate(kind byte, n int) {
 	w.length(n)
 }
 
-// Double appends a double: ",f" in RESP3, else a bulk string, formatted as Redis does.
+// Double appends a double, formatted as Redis does. In RESP2 it is a bulk string.
 func (w *Writer) Double(f float64) {
 	var scratch [40]byte
 	w.double(num.AppendFloat17(scratch[:0], f))
 }
 
-// Coordinate is Double with the digits that GEOPOS gives a longitude or latitude.
+// Coordinate is like Double, but formats f the way GEOPOS formats a longitude or latitude.
 func (w *Writer) Coordinate(f float64) {
 	var scratch [40]byte
 	w.double(num.AppendHuman(scratch[:0], f))
@@ -204,7 +202,7 @@ func (w *Writer) double(text []byte) {
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
-// Bool appends #t or #f, or 1 or 0 in RESP2.
+// Bool appends a boolean. In RESP2 it is the integer 1 or 0.
 func (w *Writer) Bool(v bool) {
 	switch {
 	case w.Resp3() && v:
@@ -229,8 +227,7 @@ func (w *Writer) BigNumber(digits string) {
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
-// Verbatim appends text with a three-letter format such as "txt"; a plain bulk
-// string in RESP2.
+// Verbatim appends a verbatim string with a three-letter format such as "txt". In RESP2 it is a plain bulk string.
 func (w *Writer) Verbatim(format string, text []byte) {
 	if !w.Resp3() {
 		w.Bulk(text)
@@ -247,7 +244,7 @@ func (w *Writer) Verbatim(format string, text []byte) {
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
-// Raw appends replies that are encoded already.
+// Raw appends replies that are already encoded.
 func (w *Writer) Raw(b []byte) {
 	if w.fits(len(b)) {
 		w.Buf = append(w.Buf, b...)

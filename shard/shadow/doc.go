@@ -1,4 +1,4 @@
-// Package shadow checks that no change of a shard's data goes unreported. A shadow is a copy
-// of a shard that learns of it by its records only, and is compared with it after each
-// command. It is for tests: see engine.Options.Recorder.
+// Package shadow verifies in tests that every change to a shard's data is reported. A Shadow is a copy of a shard that
+// is updated only from the shard's records, and is compared with the shard after each command. Install it as
+// engine.Options.Recorder.
 package shadow

@@ -8,11 +8,12 @@ import (
 )
 
 const (
-	// few keys are all compared after each command, more of them after each allEvery; else
-	// those are that the record is about.
+	// A shard with at most compareAllBelow keys is compared in full after every command, and a larger one after every
+	// compareAllInterval commands. In between, only the keys in the record are compared.
 	compareAllBelow    = 64
 	compareAllInterval = 512
-	// short is how many elements, or bytes, values have that are compared so often.
+	// maxComparedLen is the number of elements or bytes above which these routine comparisons check only a value's
+	// length.
 	maxComparedLen = 256
 )
 
@@ -27,7 +28,7 @@ type Shadow struct {
 	failed   bool
 }
 
-// New returns a shadow that tells fail of the first difference.
+// New returns a Shadow that calls fail with the first difference that it finds.
 func New(makers *keyspace.Makers, fail func(string)) *Shadow {
 	return &Shadow{makers: makers, fail: fail}
 }
@@ -42,7 +43,7 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	s.ks, s.copy = ks, ks.NewReplacement(seed)
 	s.copy.Advance(ks.Now())
 	s.recorder, s.in = keyspace.NewRecorder(ks), keyspace.NewImport(s.copy, s.makers)
-	s.recorder.PatchFrom = 1 // so that all changes of small collections check patches
+	s.recorder.PatchFrom = 1 // so that every change to a small collection exercises patches
 }
 
 // Done implements engine.Recorder.
@@ -73,7 +74,7 @@ func (s *Shadow) Done() {
 	}
 }
 
-// Compare compares all keys, and all of them.
+// Compare compares the full values of all keys.
 func (s *Shadow) Compare() {
 	if s.Done(); !s.failed && s.ks != nil {
 		s.report(s.ks.Differences(s.copy, math.MaxInt))
@@ -83,6 +84,6 @@ func (s *Shadow) Compare() {
 func (s *Shadow) report(diff string) {
 	if diff != "" && !s.failed {
 		s.failed = true
-		s.fail(fmt.Sprintf("a copy of the shard that was given all records is not equal to it: %s", diff))
+		s.fail(fmt.Sprintf("shadow copy built from the shard's records differs from the shard: %s", diff))
 	}
 }

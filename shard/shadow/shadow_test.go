@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/shadow"
 )
 
-// TestShadow: what is reported does not differ, and what is not is found.
+// TestShadow verifies that reported changes cause no difference and that an unreported change is detected.
 func TestShadow(t *testing.T) {
 	var found []string
 	s := shadow.New(shard.Makers(), func(how string) { found = append(found, how) })
@@ -22,7 +22,7 @@ func TestShadow(t *testing.T) {
 	} {
 		h.Do(line)
 	}
-	for range 300 { // until they are large
+	for range 300 { // until the list is large
 		h.Do("RPUSH long 12345678901234567890123456789012345678901234567890")
 	}
 	h.Do("LREM long 3 12345678901234567890123456789012345678901234567890")
@@ -35,7 +35,7 @@ func TestShadow(t *testing.T) {
 		t.Fatal(found)
 	}
 	h.Engine.KS.Arena.Val(h.Record("s"))[0] = '9'
-	if h.Do("GET s"); len(found) != 1 || !strings.Contains(found[0], `"s": another string`) {
-		t.Errorf("an unreported change: %q", found)
+	if h.Do("GET s"); len(found) != 1 || !strings.Contains(found[0], `"s": the string differs`) {
+		t.Errorf("differences after an unreported change: %q", found)
 	}
 }

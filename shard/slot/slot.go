@@ -7,8 +7,7 @@ const Count = 16384
 
 const polynomial = 0x1021 // CRC-16/XMODEM
 
-// crcTables[k][b] is the CRC of byte b followed by k zero bytes, so that 8
-// bytes are taken at once.
+// crcTables[k][b] is the CRC of byte b followed by k zero bytes, which allows processing 8 bytes at a time.
 var crcTables = makeTables()
 
 func makeTables() (t [8][256]uint16) {
@@ -52,8 +51,8 @@ func crc16(key []byte) uint16 {
 	return crc
 }
 
-// Of returns the slot of key. Only what stands between the first '{' and the
-// first '}' after it is hashed, unless that is empty.
+// Of returns the slot of key. If there is any text between the first '{' and the first '}' after it, only that text is
+// hashed.
 func Of(key []byte) uint16 {
 	if open := bytes.IndexByte(key, '{'); open >= 0 {
 		if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {

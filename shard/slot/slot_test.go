@@ -7,7 +7,7 @@ import (
 )
 
 func TestOf(t *testing.T) {
-	// Answers of CLUSTER KEYSLOT.
+	// The expected values are replies of CLUSTER KEYSLOT.
 	for key, want := range map[string]uint16{
 		"": 0, "123456789": 12739, "foo": 12182, "bar": 5061, "a": 15495,
 		"{foo}bar": 12182, "x{foo}{bar}": 12182, "{}foo": 9500, "foo{": 7673,

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// What is parsed at all is written as something that is parsed as the same.
+// fuzzParser verifies that any input that parses is re-encoded in a form that parses to the same value.
 func fuzzParser(f *testing.F, name string) {
 	parse := parsers(newTable(f))[name]
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// varints joins numbers as they travel.
+// varints encodes numbers as on the wire.
 func varints(list ...uint64) (b []byte) {
 	for _, v := range list {
 		b = binary.AppendUvarint(b, v)
@@ -31,20 +31,20 @@ func get(table *command.Table) *wire.Request {
 	}
 }
 
-// What no node of this version writes is refused.
+// TestMalformedRequests verifies that requests that no node of this version would send are rejected.
 func TestMalformedRequests(t *testing.T) {
 	table := newTable(t)
 	id := func(name string) *command.Info { return table.ByFullName([]byte(name)) }
 	for name, change := range map[string]func(r *wire.Request){
 		"a container":                  func(r *wire.Request) { r.Cmd = id("object") },
 		"a command on the whole shard": func(r *wire.Request) { r.Cmd = table.Internal("~flushall") },
-		"a command of this node":       func(r *wire.Request) { r.Cmd = id("object|help") },
-		"too many words":               func(r *wire.Request) { r.Args = append(r.Args, nil) },
-		"too few words":                func(r *wire.Request) { r.Args = r.Args[:1] },
-		"no word":                      func(r *wire.Request) { r.Args = nil },
-		"another slot":                 func(r *wire.Request) { r.Slot ^= 1 },
-		"a slot that is none":          func(r *wire.Request) { r.Slot |= slot.Count },
-		"a database that is none":      func(r *wire.Request) { r.DB = 16 },
+		"a node-local command":         func(r *wire.Request) { r.Cmd = id("object|help") },
+		"too many arguments":           func(r *wire.Request) { r.Args = append(r.Args, nil) },
+		"too few arguments":            func(r *wire.Request) { r.Args = r.Args[:1] },
+		"no arguments":                 func(r *wire.Request) { r.Args = nil },
+		"wrong slot":                   func(r *wire.Request) { r.Slot ^= 1 },
+		"invalid slot":                 func(r *wire.Request) { r.Slot |= slot.Count },
+		"invalid database":             func(r *wire.Request) { r.DB = 16 },
 		"no epoch":                     func(r *wire.Request) { r.Epoch = 0 },
 		"protocol 1":                   func(r *wire.Request) { r.Proto = 1 },
 		"protocol 4":                   func(r *wire.Request) { r.Proto = 4 },
@@ -56,11 +56,11 @@ func TestMalformedRequests(t *testing.T) {
 		}
 	}
 	if _, err := reencodeRequest(wire.AppendRequest(nil, get(table)), table); err != nil {
-		t.Errorf("as it was: %v", err)
+		t.Errorf("unmodified request: %v", err)
 	}
 	unknown := append(varints(command.MaxNumber), wire.AppendRequest(nil, get(table))[1:]...)
 	if _, err := reencodeRequest(unknown, table); !errors.Is(err, wire.ErrMalformed) {
-		t.Errorf("a command that is none: %v", err)
+		t.Errorf("unknown command: %v", err)
 	}
 }
 
@@ -68,33 +68,33 @@ func TestMalformedSagaRequests(t *testing.T) {
 	table := newTable(t)
 	args := [][]byte{[]byte("GET"), []byte("key")}
 	for name, change := range map[string]func(*engine.SagaRequest, *engine.Work){
-		"":                           func(*engine.SagaRequest, *engine.Work) {},
-		"no saga":                    func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
-		"no attempt":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
-		"a declined offer's attempt": func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
-		"a kind that is none":        func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline + 1 },
-		"no epoch":                   func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
-		"round 0":                    func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
-		"protocol 0":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
-		"a lock in no database":      func(_ *engine.SagaRequest, w *engine.Work) { w.Locks = []engine.Lock{{}}; w.Locks[0].DB = 16 },
-		"a step in no database":      func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].DB = 16 },
-		"a key beyond the words":     func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 2 },
-		"no key where one is":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 0 },
-		"too few words":              func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args, w.Steps[0].Key = args[:1], 0 },
-		"too many words":             func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = append(args, nil) },
-		"no word":                    func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = nil },
-		"a waiter of no saga":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{} },
-		"a waiter without a key": func(_ *engine.SagaRequest, w *engine.Work) {
+		"":                            func(*engine.SagaRequest, *engine.Work) {},
+		"no saga":                     func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
+		"no attempt":                  func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
+		"decline with an attempt":     func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
+		"invalid kind":                func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline + 1 },
+		"no epoch":                    func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
+		"round 0":                     func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
+		"protocol 0":                  func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
+		"lock in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) { w.Locks = []engine.Lock{{}}; w.Locks[0].DB = 16 },
+		"step in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].DB = 16 },
+		"key position out of range":   func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 2 },
+		"missing key position":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 0 },
+		"too few arguments":           func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args, w.Steps[0].Key = args[:1], 0 },
+		"too many arguments":          func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = append(args, nil) },
+		"no arguments":                func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = nil },
+		"waiter without a saga":       func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{} },
+		"waiter without a key": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Steps[0].Wait, w.Steps[0].Key = &engine.Waiter{Saga: 1}, 0
 		},
-		"a waiter for no type":    func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99} },
-		"a key of a whole shard":  func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~flushall") },
-		"a container as a step":   func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
-		"a saga's command as one": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
-		"a write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
+		"waiter with an invalid type":                func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99} },
+		"key in a whole-shard step":                  func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~flushall") },
+		"container as a step":                        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
+		"step with the arguments of another command": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
+		"write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
 			o.ReadOnly, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
 		},
-		"a shared lock on everything": func(o *engine.SagaRequest, w *engine.Work) {
+		"shared lock on all keys": func(o *engine.SagaRequest, w *engine.Work) {
 			o.ReadOnly, w.Locks = true, []engine.Lock{{Key: locks.Key{All: true}}}
 		},
 	} {
@@ -112,13 +112,13 @@ func TestMalformedSagaRequests(t *testing.T) {
 
 func TestMalformedSagaResponses(t *testing.T) {
 	for name, a := range map[string]*engine.SagaResponse{
-		"lost, as no shard says":        {Kind: engine.ResponseLost},
-		"unreachable, as no shard says": {Kind: engine.ResponseUnreachable},
-		"a kind that is none":           {Kind: engine.ResponseUnsent + 1},
-		"a shard that is none":          {Kind: engine.ResponseKeyOffered, Shard: shards},
-		"an end beyond the replies":     {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{6}},
-		"ends that go back":             {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
-		"a database that is none":       {Kind: engine.ResponseKeyOffered, DB: 16},
+		"local-only kind ResponseLost":        {Kind: engine.ResponseLost},
+		"local-only kind ResponseUnreachable": {Kind: engine.ResponseUnreachable},
+		"invalid kind":                        {Kind: engine.ResponseUnsent + 1},
+		"invalid shard":                       {Kind: engine.ResponseKeyOffered, Shard: shards},
+		"end offset beyond the replies":       {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{6}},
+		"decreasing end offsets":              {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
+		"invalid database":                    {Kind: engine.ResponseKeyOffered, DB: 16},
 	} {
 		if _, err := reencodeSagaResponse(wire.AppendSagaResponse(nil, a)); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
@@ -126,18 +126,18 @@ func TestMalformedSagaResponses(t *testing.T) {
 	}
 }
 
-// factor is how much memory parsing may take for each byte of input: an empty word
-// takes one byte of it and a slice's three words, twice while the list grows.
+// maxAllocFactor is the memory that parsing may allocate per byte of input. An empty argument takes one byte of input
+// and a slice header of three machine words, twice over while the list grows.
 const maxAllocFactor = 64
 
-// A count is believed only as far as what is counted is there: a few bytes that
-// announce much take no memory, and many bytes take a multiple of their own.
+// TestAllocationIsBoundedByInput verifies that a count is trusted only as far as the input backs it up, so that
+// allocation is proportional to the input size and not to the announced count.
 func TestAllocationIsBoundedByInput(t *testing.T) {
 	table := newTable(t)
 	getID, head := uint64(table.Lookup([]byte("get")).Number), []byte{0, 2}
 	request := append(append(varints(getID), head...), varints(3, uint64(slot.Of([]byte("key"))))...)
 	run := varints(uint64(engine.RequestRun), 5, 1, 0, 1, 2, 0, 0)
-	work := append(run, 0, 1, 3, 1) // nobody is to prepare; on one shard, under its first epoch
+	work := append(run, 0, 1, 3, 1) // no participants; one shard, at its first epoch
 	ran := varints(uint64(engine.ResponseRan), 5, 1, 1, 1, 0, 0, 0)
 	parseRequest := func(b []byte) error { _, err := reencodeRequest(b, table); return err }
 	parseSagaRequest := func(b []byte) error { _, err := reencodeSagaRequest(b, table); return err }
@@ -159,15 +159,15 @@ func TestAllocationIsBoundedByInput(t *testing.T) {
 					}
 				})
 				if most := uint64(maxAllocFactor*len(in)) + 4096; took > most {
-					t.Errorf("%s, %d announced, %d bytes there: took %d bytes", name, count, available, took)
+					t.Errorf("%s with count %d and %d bytes of input: allocated %d bytes", name, count, available, took)
 				}
 			}
 		}
 	}
 }
 
-// allocated returns how many bytes f allocates: the least of a few runs, for the
-// counter is the whole process's and its runtime adds to it when it likes.
+// allocated returns the number of bytes that f allocates. It takes the minimum of several runs, because the counter is
+// process-wide and the runtime allocates too.
 func allocated(f func()) uint64 {
 	least := uint64(math.MaxUint64)
 	for range 5 {
@@ -186,7 +186,7 @@ func TestRandomBytes(t *testing.T) {
 	for range 20000 {
 		b := make([]byte, r.IntN(64))
 		for i := range b {
-			// Small numbers get further than large ones.
+			// Small values get further into the parser than large ones.
 			b[i] = byte(r.Uint32()) >> r.IntN(8)
 		}
 		for name, parse := range parsers(table) {

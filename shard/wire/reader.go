@@ -7,14 +7,14 @@ import (
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// ErrMalformed is the error for bytes that no node of this version has written.
+// ErrMalformed is returned for input that no node of this version could have written.
 var ErrMalformed = errors.New("malformed frame")
 
-// reader reads values from the front of b. After an error it returns zeros.
+// reader decodes values from the front of b. After an error it returns zero values.
 type reader struct {
 	b      []byte
 	bad    bool
-	argBuf [][]byte // memory for those of steps
+	argBuf [][]byte // backing array for the arguments of steps
 }
 
 func (r *reader) uint() uint64 {
@@ -27,7 +27,7 @@ func (r *reader) uint() uint64 {
 	return v
 }
 
-// upTo returns a number that must not be above most.
+// upTo reads a number that must not exceed limit.
 func (r *reader) upTo(limit uint64) int {
 	v := r.uint()
 	if v > limit {
@@ -37,7 +37,8 @@ func (r *reader) upTo(limit uint64) int {
 	return int(v)
 }
 
-// count returns a number of items that follow, of at least size bytes each. More than fit into the rest are an error.
+// count reads the number of items that follow, each of which takes at least size bytes. It fails if they cannot fit in
+// the remaining input.
 func (r *reader) count(size int) int {
 	n := r.uint()
 	if n > uint64(len(r.b)/size) {
@@ -66,7 +67,7 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) fail() { r.bad, r.b = true, nil }
 
-// end returns the error, if there was one. Bytes that are left over are an error too.
+// end returns ErrMalformed if any read failed or any input remains.
 func (r *reader) end() error {
 	if r.bad || len(r.b) > 0 {
 		return ErrMalformed

@@ -11,19 +11,19 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Request is a command on one key for a shard of another node.
+// Request is a single-key command that is forwarded to a shard on another node.
 type Request struct {
 	Cmd   *command.Info
 	DB    int
 	Proto uint8
-	Epoch uint64 // of the shard
+	Epoch uint64 // the shard's epoch as known to the sender
 	Slot  uint16
 	Args  [][]byte
-	// Client is who sends the command, if that matters.
+	// Client describes the sender; see engine.Request.Client.
 	Client engine.Client
-	// User is the name of the user whose rules a call must obey, nil: it may do everything.
+	// User is the name of the user whose ACL rules the call must obey. If it is nil, the call is unrestricted.
 	User []byte
-	// Allowance is engine.Normal or engine.Probation.
+	// Limits is engine.Normal or engine.Probation.
 	Limits engine.LimitClass
 	// Burst is the zero value unless the client has other requests in flight.
 	Burst Burst
@@ -32,22 +32,22 @@ type Request struct {
 // Burst identifies the requests that one client sends together, without waiting for their replies. Numbers start at 1.
 type Burst struct{ Client, Number uint64 }
 
-// Flags that are added to the protocol version.
+// Flags that share a byte with the RESP version.
 const (
 	inBurst     = 4 // the Burst follows
 	onProbation = 8
 )
 
-// What is added to the version of the protocol if the client's id follows.
+// Further flags in that byte. If any of them is set, the client's ID follows.
 const (
 	clientTracks  = 16
 	clientNoLoop  = 32
 	clientNoTouch = 64
-	clientUser    = 128 // its user follows the id
+	clientUser    = 128 // the user name follows as well
 	clientFlags   = clientTracks | clientNoLoop | clientNoTouch | clientUser
 )
 
-// AppendRequest appends r.
+// AppendRequest appends the encoding of r to dst.
 func AppendRequest(dst []byte, r *Request) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Cmd.Number))
 	proto := r.Proto
@@ -83,19 +83,20 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	return appendArgs(dst, r.Args)
 }
 
-// ParseRequest reads a request into r, and reuses the memory of its Args.
+// ParseRequest decodes a request into r, reusing the memory of r.Args.
 func ParseRequest(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
 	}
-	// The key must be where the table says, in the slot that the frame says.
+	// The key must be at the position given by the command table, and must hash to the slot given by the frame.
 	if key := r.Cmd.KeyPos; r.Cmd.Route != command.RouteSingle || key <= 0 || key >= len(r.Args) || slot.Of(r.Args[key]) != r.Slot {
 		return ErrMalformed
 	}
 	return nil
 }
 
-// ParseCall is ParseRequest for a command on several keys of one node, or one that reads some of all keys.
+// ParseCall is like ParseRequest, but for a command on several keys of one node or a read-only command on the whole
+// keyspace.
 func ParseCall(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
@@ -127,13 +128,13 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	}
 	if r.User = nil; proto&clientUser != 0 {
 		if r.User = in.bytes(); r.User == nil {
-			r.User = []byte{} // a name may be empty
+			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
 	}
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))
 	r.Args = in.args(r.Args[:0])
-	// A request of another node always has an epoch.
+	// A request from another node always has an epoch.
 	if r.DB >= keyspace.Databases || r.Proto < 2 || r.Proto > 3 || r.Epoch == 0 {
 		in.fail()
 	}
@@ -163,7 +164,7 @@ func appendArgs(dst []byte, args [][]byte) []byte {
 	return dst
 }
 
-// args reads words, without copying them. A nil word and an empty one are the same.
+// args reads arguments without copying them. It does not distinguish a nil argument from an empty one.
 func (r *reader) args(into [][]byte) [][]byte {
 	n := r.count(1)
 	into = slices.Grow(into, n)
@@ -173,7 +174,7 @@ func (r *reader) args(into [][]byte) [][]byte {
 	return into
 }
 
-// Run returns the request for an engine.
+// ToEngine converts r to an engine.Request.
 func (r *Request) ToEngine(out *reply.Writer, now int64) engine.Request {
 	return engine.Request{
 		Cmd: r.Cmd, DB: r.DB, Slot: r.Slot, Key: r.Cmd.KeyPos, Args: r.Args, Out: out, Now: now, Epoch: r.Epoch,

@@ -12,11 +12,11 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// toOther is added to the kind of an order whose To is not 0, and follows.
+// hasTargetFlag is set in the kind of a request whose To field is not 0. That field then follows the kind.
 const hasTargetFlag = 1 << 6
 
-// AppendOrder appends o. Of a step's waiter it writes only what a shard of another node needs: see
-// engine.Waiter.Remote.
+// AppendSagaRequest appends the encoding of o to dst. For a step's waiter, it encodes only the fields that a shard on
+// another node needs; see engine.Waiter.Remote.
 func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 	if o.To == 0 {
 		dst = append(dst, byte(o.Kind))
@@ -71,21 +71,21 @@ func appendWork(dst []byte, o *engine.SagaRequest) []byte {
 	return dst
 }
 
-// The first byte of a step.
+// Values and flags in the first byte of a step.
 const (
 	stepRuns  = 0
 	stepWaits = 1
-	stepEach  = 2 // runs, on many keys
-	// What is added if the client's id follows.
+	stepEach  = 2 // like stepRuns, but on many keys
+	// If any of these flags is set, the client's ID follows.
 	stepTracks  = 4
 	stepNoLoop  = 8
 	stepNoTouch = 16
 	stepClient  = stepTracks | stepNoLoop | stepNoTouch
-	// The step's engine.Expectation is in the bits from this one on.
+	// The bits from this one upward hold the step's engine.Expectation.
 	stepExpectShift = 5
 )
 
-// What is added to a waiter's kind: it has Ends, or a Probe, whose command follows.
+// Flags that are added to a waiter's kind. With waiterHasProbe, the number of the Probe command follows.
 const (
 	waiterFailsIfDeleted = 8
 	waiterHasProbe       = 16
@@ -133,20 +133,20 @@ func appendStep(dst []byte, s *engine.SagaStep) []byte {
 	return appendArgs(dst, s.Args)
 }
 
-// ParseOrder reads an order, which uses memory of b.
+// ParseSagaRequest decodes a saga request. The result points into b.
 func ParseSagaRequest(b []byte, table *command.Table) (*engine.SagaRequest, error) {
 	return new(SagaRequestParser).Parse(b, table)
 }
 
-// Orders parses orders one after the other, in the same memory.
+// SagaRequestParser decodes successive saga requests into the same memory.
 type SagaRequestParser struct {
 	request engine.SagaRequest
-	locks   []engine.Lock // of all work
+	locks   []engine.Lock // backing array for the locks of all Work entries
 	steps   []engine.SagaStep
-	args    [][]byte // of all steps
+	args    [][]byte // backing array for the arguments of all steps
 }
 
-// Parse reads an order, which uses memory of b and is valid until the next call.
+// Parse decodes a saga request. The result points into b and is valid until the next call.
 func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaRequest, error) {
 	r.Release()
 	in, o := reader{b: b, argBuf: r.args}, &r.request
@@ -176,10 +176,12 @@ func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	return o, in.end()
 }
 
-// keptItems bounds the memory that Release keeps, in words, steps or locks. A full group of sagas fits.
+// maxReusedItems limits the number of arguments, steps or locks whose memory Release keeps. It is large enough for a
+// full batch of sagas.
 const maxReusedItems = 2048
 
-// Release releases the memory of frames that parsed orders refer to, and buffers with more than keptItems.
+// Release drops all references to the frames that were parsed, and frees the buffers if any has grown beyond
+// maxReusedItems.
 func (r *SagaRequestParser) Release() {
 	if cap(r.args) > maxReusedItems || cap(r.steps) > maxReusedItems || cap(r.locks) > maxReusedItems || cap(r.request.Work) > maxReusedItems {
 		*r = SagaRequestParser{}
@@ -208,7 +210,7 @@ func (r *SagaRequestParser) parseRun(in *reader, table *command.Table) {
 }
 
 func (r *SagaRequestParser) parseWork(in *reader, table *command.Table) {
-	const minWork, minLock, minStep = 4, 4, 5 // bytes
+	const minWork, minLock, minStep = 4, 4, 5 // minimum encoded sizes in bytes
 	o := &r.request
 	o.Work = resize(o.Work, in.count(minWork))
 	for i := range o.Work {
@@ -232,7 +234,7 @@ func (r *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 	}
 }
 
-// reads tells whether an OrderRun only reads keys.
+// isReadOnly reports whether a RequestRun only reads keys.
 func isReadOnly(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool {
 		return slices.ContainsFunc(w.Locks, func(l engine.Lock) bool { return l.All || l.Serve }) ||
@@ -242,7 +244,7 @@ func isReadOnly(o *engine.SagaRequest) bool {
 	})
 }
 
-// sized returns list with n zero elements.
+// resize returns a slice of n zero elements, reusing list if it is large enough.
 func resize[T any](list []T, n int) []T {
 	if cap(list) < n {
 		return make([]T, n)
@@ -305,8 +307,8 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 	}
 }
 
-// sound tells whether a step has as many words as its command needs, and its key where the table says. Handlers rely
-// on that.
+// validStep reports whether a step has as many arguments as its command requires, with its key at the position given by
+// the command table. Handlers rely on both.
 func validStep(s *engine.SagaStep) bool {
 	switch {
 	case s.Key >= len(s.Args):

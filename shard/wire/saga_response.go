@@ -9,7 +9,7 @@ import (
 // committedAndKept stands for the kind of an engine.AnswerCommitted with Kept.
 const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
 
-// AppendAnswer appends a.
+// AppendSagaResponse appends the encoding of a to dst.
 func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 	kind := byte(a.Kind)
 	if a.OutcomeRetained {
@@ -39,13 +39,14 @@ func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 	return dst
 }
 
-// ParseAnswer reads an answer of a participant, in a cluster with that many shards. It uses memory of b.
+// ParseSagaResponse decodes a participant's response in a cluster with the given number of shards. The result points
+// into b.
 func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
 	a := &engine.SagaResponse{}
 	return a, ParseSagaResponseInto(a, b, shards)
 }
 
-// ParseAnswerInto is ParseAnswer, but reuses the memory of a's list of ends.
+// ParseSagaResponseInto is like ParseSagaResponse, but decodes into a and reuses the memory of a.Ends.
 func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()

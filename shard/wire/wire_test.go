@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// shards is how many the cluster of these tests has.
+// shards is the number of shards in the cluster of these tests.
 const shards = 16
 
 func newTable(t testing.TB) *command.Table {
@@ -30,7 +30,7 @@ func newTable(t testing.TB) *command.Table {
 	return table
 }
 
-// words draws the words of a command that has its key at position key.
+// drawArgs draws arguments that satisfy the command's arity and include its key.
 func drawArgs(t *rapid.T, info *command.Info) [][]byte {
 	least := max(info.Arity, -info.Arity, info.KeyPos+1)
 	most := least
@@ -40,7 +40,7 @@ func drawArgs(t *rapid.T, info *command.Info) [][]byte {
 	return rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 20), least, most).Draw(t, "words")
 }
 
-// commandOf draws a command that want admits.
+// commandOf draws a command for which want returns true.
 func commandOf(t *rapid.T, table *command.Table, want func(*command.Info) bool) *command.Info {
 	var list []*command.Info
 	for _, info := range table.All() {
@@ -53,8 +53,7 @@ func commandOf(t *rapid.T, table *command.Table, want func(*command.Info) bool) 
 
 func single(info *command.Info) bool { return info.Route == command.RouteSingle }
 
-// step tells which commands are run as steps: those on one key, and internal ones on
-// a whole shard.
+// step reports whether a command can run as a saga step, which single-key and internal commands can.
 func step(info *command.Info) bool {
 	return single(info) || info.Flags&command.Internal != 0
 }
@@ -129,7 +128,7 @@ func drawIncarnation(t *rapid.T) topology.IncarnationID {
 	return topology.IncarnationID(rapid.IntRange(0, topology.MaxIncarnationID).Draw(t, "process"))
 }
 
-// drawWork gives an order work on some shards; an order that shares its locks only reads keys.
+// drawWork adds work on a few shards to a request. A read-only request gets only reads.
 func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 	for range rapid.IntRange(0, 3).Draw(t, "work") {
 		w := engine.Work{Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch")}
@@ -152,7 +151,7 @@ func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 	}
 }
 
-// answers are the kinds that a shard gives.
+// responseKinds returns response kinds that a participant can send.
 func responseKinds() (kinds []engine.ResponseKind) {
 	for k := engine.ResponseRan; k <= engine.ResponseInDoubt; k++ {
 		kinds = append(kinds, k)
@@ -188,7 +187,7 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 
 func TestRequestRoundTrip(t *testing.T) {
 	table := newTable(t)
-	var got wire.Request // used again and again, as streams do
+	var got wire.Request // reused across requests, as on a peer connection
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawRequest(t, table)
 		if err := wire.ParseRequest(wire.AppendRequest(nil, want), table, &got); err != nil {
@@ -199,14 +198,14 @@ func TestRequestRoundTrip(t *testing.T) {
 		}
 		run := got.ToEngine(nil, 7)
 		if run.Cmd != want.Cmd || run.Key != want.Cmd.KeyPos || run.Epoch != want.Epoch || run.Now != 7 || run.Slot != want.Slot {
-			t.Fatalf("runs as %+v", run)
+			t.Fatalf("ToEngine() = %+v", run)
 		}
 	})
 }
 
 func TestSagaRequestRoundTrip(t *testing.T) {
 	table := newTable(t)
-	var again wire.SagaRequestParser // has what the last one left
+	var again wire.SagaRequestParser // holds the leftovers of the previous request
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawSagaRequest(t, table)
 		got, err := wire.ParseSagaRequest(wire.AppendSagaRequest(nil, want), table)
@@ -220,7 +219,7 @@ func TestSagaRequestRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b := wire.AppendSagaRequest(nil, want); !bytes.Equal(wire.AppendSagaRequest(nil, got), b) {
-			t.Fatalf("into another: got %+v, want %+v", got, want)
+			t.Fatalf("with a reused parser: got %+v, want %+v", got, want)
 		}
 		if rapid.Bool().Draw(t, "rest") {
 			again.Release()
@@ -228,7 +227,7 @@ func TestSagaRequestRoundTrip(t *testing.T) {
 	})
 }
 
-// plain makes lists of an order nil that are empty.
+// normalize replaces the empty slices in a request with nil.
 func normalize(o *engine.SagaRequest) *engine.SagaRequest {
 	if len(o.Participants) == 0 {
 		o.Participants = nil
@@ -261,8 +260,8 @@ func TestSagaResponseRoundTrip(t *testing.T) {
 	})
 }
 
-// Whatever is cut, or has something behind it, is malformed; bytes that are turned
-// over are malformed or mean something that can be sent on. Nothing panics.
+// TestTruncatedAndCorruptInput verifies that truncated input and input with trailing bytes are malformed, and that
+// corrupt input is either malformed or re-encodes consistently. Nothing may panic.
 func TestTruncatedAndCorruptInput(t *testing.T) {
 	table := newTable(t)
 	for name, c := range map[string]struct {
@@ -288,7 +287,7 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 					}
 				}
 				if _, err := c.parse(append(whole[:len(whole):len(whole)], 0)); !errors.Is(err, wire.ErrMalformed) {
-					t.Fatalf("%x and a byte: %v", whole, err)
+					t.Fatalf("%x with a trailing byte: %v", whole, err)
 				}
 				changed := bytes.Clone(whole)
 				changed[rapid.IntRange(0, len(whole)-1).Draw(t, "at")] ^= rapid.ByteMin(1).Draw(t, "by")
@@ -300,11 +299,11 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 	}
 }
 
-// stable checks that what was parsed once is written as something that means it.
+// stable checks that parsing and re-encoding written yields the same bytes.
 func stable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, error), written []byte) {
 	again, err := parse(written)
 	if err != nil || !bytes.Equal(again, written) {
-		t.Fatalf("%x is written as %x: %v", written, again, err)
+		t.Fatalf("%x is re-encoded as %x: %v", written, again, err)
 	}
 }
 

@@ -1,9 +1,11 @@
-// Package apps runs software of others against one node of three and against a redis-server, and compares the results.
+// Package apps runs third-party software against one node of a three-node cluster and against redis-server, and
+// compares the results.
 //
-// The debugger for scripts is tried with redis-cli --ldb. A program for phpredis runs wherever PHP has that extension; TROUPE_REQUIRE_CLIENTS=1 makes that a must. The test suites
-// of asynq and go-redis take some minutes, and are fetched as Go modules. CI runs them:
+// The Lua debugger is tested with redis-cli --ldb. A phpredis program runs if PHP has that extension; set
+// TROUPE_REQUIRE_CLIENTS=1 to fail if it is missing. The asynq and go-redis test suites are fetched as Go modules and
+// take several minutes, so they run only on request, as in CI:
 //
 //	go test ./bench/conformance/apps -v -suites -timeout 30m
 //
-// Programs for ioredis, node-redis, BullMQ, redis-py and RQ are in bench/robustness.
+// The tests for ioredis, node-redis, BullMQ, redis-py and RQ are in bench/robustness.
 package apps

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// debuggedScript uses keys of all nodes, a function, and a variable that this shares.
+// debuggedScript uses keys on all nodes, and a function that captures a local variable.
 const debuggedScript = `local n = tonumber(ARGV[1])
 local t = {1, "two\n", {x = true}, 0.5}
 redis.call('MSET', 'a', n, 'b', 2, 'c', 3, 'd', 4)
@@ -22,7 +22,7 @@ redis.pcall('LPUSH', 'c', 1)
 local all = redis.call('MGET', KEYS[1], 'b', 'nothing')
 return {sum, all}`
 
-// debugSessions are what a user says to the debugger, with semicolons between commands.
+// debugSessions are sequences of debugger commands, separated by semicolons.
 var debugSessions = []string{
 	"c;c",
 	"p;s;p;s;p t;p KEYS;p ARGV;p nothing;s;l;w;l 9 1;t;s;s;c;p n;p sum;s;s;s",
@@ -40,7 +40,7 @@ func connect(t *testing.T, port string) *client.Conn {
 	return c
 }
 
-// say returns the reply to a command, or how the connection has failed.
+// sendCommand returns the formatted reply to a command, or the connection error.
 func sendCommand(c *client.Conn, args ...string) string {
 	v, err := c.Do(waitTimeout, args...)
 	if err != nil {
@@ -49,18 +49,18 @@ func sendCommand(c *client.Conn, args ...string) string {
 	return v.Format() + "\n"
 }
 
-// debug returns the transcript of a session, and what is left of it.
+// runDebugSession returns the transcript of a session, followed by the keys that it leaves behind.
 func runDebugSession(t *testing.T, port, mode, session string) string {
 	c, other := connect(t, port), connect(t, port)
 	transcript := sendCommand(other, "FLUSHALL") + sendCommand(c, "SCRIPT", "DEBUG", mode) + sendCommand(c, "EVALSHA", strings.Repeat("0", 40), "0") +
 		sendCommand(c, "EVAL", debuggedScript, "1", "a", "5")
 	for command := range strings.SplitSeq(session, ";") {
 		transcript += "> " + command + "\n" + sendCommand(c, strings.Fields(command)...)
-		if mode == "YES" { // nobody waits for the session, or sees it
+		if mode == "YES" { // the session must not block other clients or be visible to them
 			transcript += sendCommand(other, "EXISTS", "a", "b", "c", "d", "e", "h")
 		}
 	}
-	for range 2 { // the script's reply, and the end of the connection
+	for range 2 { // read the script's reply, then EOF
 		v, err := c.Read(waitTimeout)
 		if err != nil {
 			break
@@ -76,7 +76,7 @@ func TestDebugger(t *testing.T) {
 	for _, mode := range []string{"YES", "SYNC"} {
 		for _, session := range debugSessions {
 			if want, got := runDebugSession(t, redis, mode, session), runDebugSession(t, troupe, mode, session); got != want {
-				t.Errorf("%s %s: Troupe says\n%s\nredis-server says\n%s", mode, session, got, want)
+				t.Errorf("%s %s: Troupe replied\n%s\nredis-server replied\n%s", mode, session, got, want)
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func TestDebugger(t *testing.T) {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})
-	t.Run("a client that goes leaves nothing", func(t *testing.T) {
+	t.Run("disconnect discards the session's writes", func(t *testing.T) {
 		for _, last := range []string{"redis.breakpoint() return 1", "while true do end"} {
 			c := connect(t, troupe)
 			sendCommand(c, "SCRIPT", "DEBUG", "SYNC")

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestPHPRedis: a program with sessions, transactions, scripts and a user prints the same with both servers.
+// TestPHPRedis checks that a PHP program that uses sessions, transactions, scripts and an ACL user prints the same
+// output with both servers.
 func TestPHPRedis(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("php", "--ri", "redis").Run(); err != nil {

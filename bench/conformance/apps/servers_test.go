@@ -19,7 +19,7 @@ const (
 	waitTimeout = 2 * time.Minute
 )
 
-// servers starts a redis-server and a cluster, and returns the port of the one and that of a node of the other.
+// startServers starts a redis-server and a cluster. It returns the port of the redis-server and of one cluster node.
 func startServers(t *testing.T) (redis, troupe string) {
 	redis = target.StartRedis(t, "--enable-debug-command", "yes").Addr
 	gossip, err := freeport.Find(nodes)
@@ -32,18 +32,18 @@ func startServers(t *testing.T) (redis, troupe string) {
 			flags += " --bootstrap-expect 1"
 		}
 		node := target.Start(t, target.Options{Args: strings.Fields(flags)})
-		t.Cleanup(node.Kill) // it need not hand its keys over
+		t.Cleanup(node.Kill) // skip the graceful handoff
 		troupe = node.Addr
 	}
 	for end := time.Now().Add(waitTimeout); !clusterReady(troupe); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("the nodes do not share the shards")
+			t.Fatal("the shards were not balanced across the nodes in time")
 		}
 	}
 	return strings.TrimPrefix(redis, "127.0.0.1:"), strings.TrimPrefix(troupe, "127.0.0.1:")
 }
 
-// settled tells whether all nodes have their shards and a copy.
+// clusterReady reports whether every node has its share of the shards and an in-sync replica.
 func clusterReady(addr string) bool {
 	c, err := client.Dial(addr, waitTimeout)
 	if err != nil {

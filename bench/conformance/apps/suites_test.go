@@ -14,19 +14,20 @@ import (
 	"testing"
 )
 
-var suites = flag.Bool("suites", false, "run the test suites of asynq and go-redis, which takes some minutes")
+var suites = flag.Bool("suites", false, "run the asynq and go-redis test suites, which take several minutes")
 
-// attempts is how often a test of a suite may run. Many sleep for a fixed time, and fail on a busy machine with any server.
+// maxAttempts is the number of times a test in a suite may run. Many tests sleep for a fixed time and fail on a busy
+// machine with any server.
 const maxAttempts = 3
 
-// results has the tests of a suite by name, each with why it has failed, or "".
+// results maps a test name to its failure output, or to "" if it passed.
 type results map[string]string
 
-// suite runs tests against the server at a port: those that are named, or else all.
+// A suite runs the named tests against the server at port, or all tests if names is nil.
 type suite func(port string, names []string) results
 
-// compare wants each test that passes with redis-server to pass with Troupe, but for those that are known to differ. At
-// least least must pass.
+// compareSuite checks that every test that passes with redis-server also passes with Troupe, except for
+// knownDifferences. At least minPassing tests must pass with redis-server.
 func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[string]string) {
 	redis, troupe := startServers(t)
 	var redisResults results
@@ -39,15 +40,15 @@ func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[
 		return slices.DeleteFunc(redisResults.passed(), func(name string) bool { return slices.Contains(passed, name) || knownDifferences[name] != "" })
 	}
 	for n := 1; n < maxAttempts && len(missing()) > 0; n++ {
-		t.Logf("once more: %q", missing())
+		t.Logf("retrying: %q", missing())
 		maps.Copy(troupeResults, run(troupe, missing()))
 	}
 	for _, name := range missing() {
 		t.Errorf("%s: %s", name, troupeResults[name])
 	}
-	t.Logf("of %d tests Troupe passes %d, redis-server %d", len(redisResults), len(troupeResults.passed()), len(redisResults.passed()))
+	t.Logf("%d tests: %d pass with Troupe, %d with redis-server", len(redisResults), len(troupeResults.passed()), len(redisResults.passed()))
 	if len(redisResults.passed()) < minPassing {
-		t.Errorf("the suite does not work with redis-server: %q", redisResults)
+		t.Errorf("too few tests pass with redis-server: %q", redisResults)
 	}
 }
 
@@ -55,7 +56,7 @@ func (r results) passed() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), func(name string) bool { return r[name] != "" })
 }
 
-// anyOf returns a regular expression for these names.
+// anyOf returns a regular expression that matches any of names.
 func anyOf(names []string) string {
 	return "(" + strings.ReplaceAll(regexp.QuoteMeta(strings.Join(names, "\n")), "\n", "|") + ")$"
 }
@@ -70,10 +71,10 @@ func goTool(t *testing.T, dir string, args ...string) []byte {
 	return out
 }
 
-// fetch returns a folder with a copy of a module.
+// fetchModule downloads a module and returns a directory with a writable copy of it.
 func fetchModule(t *testing.T, module string) string {
 	if t.Parallel(); !*suites {
-		t.Skip("-suites runs it")
+		t.Skip("pass -suites to run this test")
 	}
 	var info struct{ Dir string }
 	dir := t.TempDir()
@@ -86,17 +87,17 @@ func fetchModule(t *testing.T, module string) string {
 	return dir
 }
 
-// verdict finds a test in the output of go test -v: what it has printed, whether it has passed, and its name.
+// testResultPattern matches one test in the output of go test -v, and captures its output, result and name.
 var testResultPattern = regexp.MustCompile(`(?ms)^=== RUN(.*?)^--- (PASS|FAIL): (\S+)`)
 
-// TestAsynq runs the two packages of asynq that use Redis. They use different databases.
+// TestAsynq runs the tests of the two asynq packages that use Redis. They use different databases.
 func TestAsynq(t *testing.T) {
 	dir := fetchModule(t, "github.com/hibiken/asynq@v0.25.1")
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", dir, ".", "./internal/rdb")
 	compareSuite(t, func(port string, names []string) results {
 		all := results{}
 		for _, pkg := range []string{"asynq", "rdb"} {
-			// The name of a test of the other package keeps its prefix, and matches none.
+			// Test names from the other package keep their prefix, so they match nothing.
 			only := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
 			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", only, "-redis_addr", "127.0.0.1:"+port).CombinedOutput()
 			for _, m := range testResultPattern.FindAllStringSubmatch(string(out), -1) {
@@ -107,13 +108,13 @@ func TestAsynq(t *testing.T) {
 	}, 150, nil)
 }
 
-// goRedisSpecs are the parts of go-redis's suite that need one Redis without modules.
+// goRedisSpecs selects the parts of go-redis's suite that need only a single Redis server without modules.
 const goRedisSpecs = `^go-redis (ACL|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn |Hook|NewScript|pipelining|pool|PubSub|Raw|ScanIterator|Tx)`
 
-// goRedisDiffers are the tests that do not pass, and why.
+// goRedisKnownDifferences lists the tests that fail with Troupe, with the reason.
 var goRedisKnownDifferences = map[string]string{
-	"Commands debugging should DebugObject": "serializedlength is not the length that a value has in an RDB file",
-	"Commands server should Wait":           "it expects no replica, and keys have a copy",
+	"Commands debugging should DebugObject": "serializedlength is not the size of the value in an RDB file",
+	"Commands server should Wait":           "the test expects no replicas, but the cluster replicates its keys",
 }
 
 func TestGoRedis(t *testing.T) {
@@ -126,7 +127,8 @@ func TestGoRedis(t *testing.T) {
 			focus = "^go-redis " + anyOf(names)
 		}
 		cmd := exec.CommandContext(t.Context(), "./suite", "-test.run", "TestGinkgoSuite", "-ginkgo.seed", "1", "-ginkgo.focus", focus, "-ginkgo.json-report", file)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=7.0", "REDIS_PORT="+port) // RE_CLUSTER: no other servers
+		// With RE_CLUSTER, the suite does not use other servers.
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=7.0", "REDIS_PORT="+port)
 		out, _ := cmd.CombinedOutput()
 		all, err := readGinkgo(file)
 		if err != nil {
@@ -136,8 +138,8 @@ func TestGoRedis(t *testing.T) {
 	}, 500, goRedisKnownDifferences)
 }
 
-// freePorts makes the tests of go-redis take their port from the environment. They have 6379 written in many places, and
-// would empty a server that runs there.
+// patchPorts makes go-redis's tests read their port from the environment. They hard-code 6379 in many places and would
+// flush any server running there.
 func patchPorts(t *testing.T, dir string) {
 	ports := strings.NewReplacer(`redisStackPort = "6379"`, `redisStackPort = os.Getenv("REDIS_PORT")`, `:6379"`, `:1"`)
 	option := regexp.MustCompile(`(Addr: +"[\w.]*):6379"`)
@@ -148,7 +150,7 @@ func patchPorts(t *testing.T, dir string) {
 			text = option.ReplaceAll(text, []byte(`$1:" + redisStackPort`))
 		}
 		if err != nil || os.WriteFile(name, []byte(ports.Replace(string(text))), 0o600) != nil {
-			t.Fatalf("cannot change %s", name)
+			t.Fatalf("cannot patch %s", name)
 		}
 	}
 }
@@ -168,7 +170,7 @@ func readGinkgo(file string) (results, error) {
 	all := results{}
 	for _, s := range report[0].SpecReports {
 		if s.LeafNodeText != "" && s.State != "skipped" && s.State != "pending" {
-			name := strings.Join(append(s.ContainerHierarchyTexts, s.LeafNodeText), " ") // some are there twice
+			name := strings.Join(append(s.ContainerHierarchyTexts, s.LeafNodeText), " ") // some names occur twice
 			all[name] += strings.TrimPrefix(s.State, "passed") + s.Failure.Message
 		}
 	}

@@ -10,18 +10,18 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// slack is what times may differ by as two servers are asked one after the other, in milliseconds. Times in a sequence
-// are a thousand seconds apart.
+// timeTolerance is the allowed difference between times, in milliseconds, because the two servers are queried one after
+// the other. Times in a sequence are 1,000 seconds apart.
 const timeTolerance = 60_000
 
-// units are the milliseconds of what a command answers with a time.
+// timeUnits maps each command that returns a time to the unit of its reply, in milliseconds.
 var timeUnits = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000}
 
-// orderless are the commands whose elements have no order, with how many belong together in RESP2.
+// unorderedCommands maps each command with an unordered reply to the number of RESP2 elements per entry.
 var unorderedCommands = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1, "hvals": 1, "hgetall": 2,
 	"geosearch": 1, "georadius": 1, "georadiusbymember": 1, "georadius_ro": 1, "georadiusbymember_ro": 1}
 
-// nameOf is a command as the grammar names it.
+// commandName returns the name of a command as it appears in the grammar.
 func commandName(args []string) string {
 	if len(args) == 0 {
 		return "" // a transaction
@@ -36,7 +36,7 @@ func commandName(args []string) string {
 	return name
 }
 
-// same tells whether two replies to a command say the same, as far as Redis promises anything.
+// equivalent reports whether two replies to a command match in everything that Redis guarantees.
 func equivalent(args []string, want, got client.Value) bool {
 	if equal(want, got) {
 		return true
@@ -56,15 +56,16 @@ func equivalent(args []string, want, got client.Value) bool {
 			return len(want.Elems) == len(got.Elems)
 		}
 		want, got = sorted(want, width), sorted(got, width)
-		return equal(want, got) || option("WITHDIST") && floatsClose(want, got, 1.1e-4) // the last of the four decimals
+		// Allow for the last of four decimals.
+		return equal(want, got) || option("WITHDIST") && floatsClose(want, got, 1.1e-4)
 	}
 	switch name {
-	case "object refcount": // more than one where a transaction still has the word
+	case "object refcount": // above 1 while a transaction still references the argument
 		return len(want.Text) == 1 && len(got.Text) == 1
 	case "zrange":
 		return args[1][0] == 'd' && floatsClose(want, got, 0)
 	case "sort", "sort_ro":
-		cut := strings.Contains(want.Format(), `\x00`) // ALPHA compares up to there
+		cut := strings.Contains(want.Format(), `\x00`) // ALPHA stops comparing at a NUL byte
 		if !option("BY") && !cut || len(want.Elems) != len(got.Elems) {
 			return false
 		}
@@ -88,7 +89,7 @@ func timesClose(a, b client.Value, unit int64) bool {
 	return max(x-y, y-x) <= timeTolerance/unit
 }
 
-// close tells whether two replies are equal but for the last digits of numbers, which may be so far from each other.
+// floatsClose reports whether two replies are equal except for numbers that differ by rounding or by at most tolerance.
 func floatsClose(a, b client.Value, tolerance float64) bool {
 	x, err1 := strconv.ParseFloat(string(a.Text), 64)
 	y, err2 := strconv.ParseFloat(string(b.Text), 64)
@@ -98,7 +99,7 @@ func floatsClose(a, b client.Value, tolerance float64) bool {
 	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return floatsClose(a, b, tolerance) })
 }
 
-// sorted orders the elements of v, width of them together.
+// sorted sorts the elements of v in groups of width elements.
 func sorted(v client.Value, width int) client.Value {
 	if v.Kind == client.Map {
 		width = 2
@@ -113,8 +114,8 @@ func sorted(v client.Value, width int) client.Value {
 	return v
 }
 
-// timeless is what XPENDING and XINFO say without how the entries are kept, and without times of the clock: how long a consumer has been idle, and when an entry
-// was delivered, which is the one but last of its pending entry.
+// stripVolatile removes storage details and wall-clock times from an XPENDING or XINFO reply. The times are a
+// consumer's idle time and an entry's delivery time, which is the second-to-last field of a pending entry.
 func stripVolatile(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {

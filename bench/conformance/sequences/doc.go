@@ -1,12 +1,14 @@
-// Package sequences compares servers on sequences of commands that nobody has thought of.
+// Package sequences compares Troupe with redis-server on randomly generated command sequences.
 //
-// A Grammar is what COMMAND DOCS says of the arguments of each data command: its options, choices and repetitions. A
-// Sequence is made from it by a seed alone: commands of all types on a few keys, one by one, in transactions and in
-// scripts, with values that are often at an edge or wrong. Both servers are sent the same; each reply, and at the end the
-// keys with their encodings, times and consumer groups, must be the same. What is up to chance (SPOP) or to the server (the
-// order of SMEMBERS, cursors) is compared by what Redis promises of it.
+// A Grammar describes the options, alternatives and repetitions of each data command, as reported by COMMAND DOCS. A
+// Sequence is generated deterministically from the grammar and a seed. It runs commands of all types on a few keys,
+// directly, in transactions and in scripts, often with boundary or invalid values. A Comparer sends the sequence to
+// both servers. Every reply must match, and so must the final keys, including their encodings, expiry times and
+// consumer groups. Random results (SPOP) and implementation-defined results (the order of SMEMBERS, cursors) are
+// checked only for what Redis guarantees.
 //
-// A sequence with a difference is made as short as it goes and printed as a case for the package conformance:
+// A sequence that shows a difference is minimized and printed as a case for package conformance. For a long run, to
+// repeat one seed, or to test a cluster, use:
 //
 //	go test ./bench/conformance -run Sequences -timeout 2h -sequences 10000
 //	go test ./bench/conformance -run Sequences -sequences 1 -sequences.from 4711

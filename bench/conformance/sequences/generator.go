@@ -7,52 +7,54 @@ import (
 	"strings"
 )
 
-// A maker makes the commands of one sequence.
+// A generator generates the commands of one sequence.
 type generator struct {
 	r        *rand.Rand
 	grammar  Grammar
-	payloads []string // what DUMP has answered, and what it never would
+	payloads []string // valid and invalid DUMP payloads
 
 	expiryCount, lastID int
-	ids                 []string // of entries of streams, in their order
+	ids                 []string // stream entry IDs, in the order of creation
 
-	cumulativeWeights []float64 // of the grammar's commands, added up
-	keysPerFamily     int       // how many keys there are of each family
-	defaultConfig     bool      // the settings are Redis's
+	cumulativeWeights []float64 // running total of the weights of the grammar's commands
+	keysPerFamily     int       // number of keys in each family
+	defaultConfig     bool      // the sequence uses Redis's default configuration
 
 	draft
 }
 
-// phrase is the command that is being made.
+// A draft is the command being generated.
 type draft struct {
 	command  *Command
 	args     []string
 	keys     []string
-	keyCount int    // where it takes several
-	family   string // of its keys
+	keyCount int    // number of keys, if the command takes several
+	family   string // family of the command's keys
 }
 
 func pick[T any](m *generator, list []T) T { return list[m.r.IntN(len(list))] }
 
 func (m *generator) chance(p float64) bool { return m.r.Float64() < p }
 
-// unmade are commands that need another server, wait for ever, or answer what is each server's own.
+// excludedCommands are never generated, because they need another server, block forever, or have a server-specific
+// reply.
 var excludedCommands = map[string]bool{
 	"migrate": true, "wait": true, "object help": true, "xgroup help": true, "xinfo help": true, "pfselftest": true,
-	"object freq": true, // of another policy: an error
+	"object freq": true, // fails unless an LFU policy is set
 }
 
-// waits tells whether a command may block, which takes longer than many others.
+// mayBlock reports whether c can block, which makes it much slower than other commands.
 func mayBlock(c *Command) bool {
 	return slices.ContainsFunc(c.Args, func(a Arg) bool { return a.Name == "timeout" })
 }
 
-// families are the first letters of the keys that commands of a group mostly have: y is for sorted sets whose scores are
-// all 0, as only those have an order by members, g for those of places.
+// families maps a command group to the prefix of the keys that it usually operates on. Prefix g is for geospatial
+// sorted sets. The additional prefix y is for sorted sets in which all scores are 0, because only those have a
+// lexicographic order.
 var families = map[string]string{"string": "s", "bitmap": "s", "list": "l", "set": "t", "sorted-set": "z", "hash": "h",
 	"geo": "g", "hyperloglog": "p", "stream": "x"}
 
-// fills are the commands that keys come from, and empties those that remove what others need.
+// creatingCommands create keys, and destructiveCommands remove data that other commands need.
 var (
 	creatingCommands    = split("set setrange setbit mset rpush lpush sadd hset zadd zincrby geoadd pfadd xadd xgroup~create xreadgroup")
 	destructiveCommands = split("del unlink getdel move rename renamenx expire pexpire expireat pexpireat getex ltrim xgroup~destroy spop zremrangebyrank restore")
@@ -62,7 +64,7 @@ func listContains(list []string, c *Command) bool {
 	return slices.Contains(list, strings.ReplaceAll(c.Name, " ", "~"))
 }
 
-// choose gives the sequence its subject: few keys, and one to three groups of commands that it is mostly about.
+// chooseFocus picks the number of keys and the one to three command groups that the sequence concentrates on.
 func (m *generator) chooseFocus() {
 	m.keysPerFamily = 1 + m.r.IntN(3)
 	focus := map[string]bool{}
@@ -90,13 +92,13 @@ func (m *generator) chooseFocus() {
 	}
 }
 
-// next makes a command.
+// next generates a random command.
 func (m *generator) next() Call {
 	at := m.r.Float64() * m.cumulativeWeights[len(m.cumulativeWeights)-1]
 	return m.generate(&m.grammar[slices.IndexFunc(m.cumulativeWeights, func(upTo float64) bool { return at < upTo })])
 }
 
-// fill makes the commands that the sequence begins with: each key is there, mostly.
+// populate generates the initial commands of the sequence, which create most of the keys.
 func (m *generator) populate() (calls []Call) {
 	for i := range m.grammar {
 		if c := &m.grammar[i]; listContains(creatingCommands, c) && m.chance(0.9) {
@@ -115,7 +117,7 @@ func (m *generator) generate(c *Command) Call {
 	m.family = families[m.command.Group]
 	switch {
 	case strings.HasPrefix(m.command.Name, "sort"):
-		m.family = pick(m, split("l t")) // of a sorted set Redis makes a large one, whatever its size
+		m.family = pick(m, split("l t")) // SORT converts a Redis sorted set to a skiplist regardless of its size
 	case m.family == "":
 		m.family = pick(m, split("s l t z h g p x"))
 	case strings.Contains(m.command.Name, "lex"), m.command.Name == "zadd" && m.chance(0.3), m.command.Name == "zrem" && m.chance(0.3):
@@ -132,7 +134,7 @@ func (m *generator) appendArgs(list []Arg) {
 	for i := range order {
 		order[i] = i
 	}
-	// Options behind each other may come in any order.
+	// Adjacent options may appear in any order.
 	for i := 0; i+1 < len(list); i++ {
 		if list[i].Optional && list[i+1].Optional && startsWithToken(&list[i]) && startsWithToken(&list[i+1]) && m.chance(0.3) {
 			order[i], order[i+1] = order[i+1], order[i]
@@ -145,7 +147,7 @@ func (m *generator) appendArgs(list []Arg) {
 	}
 }
 
-// hasToken tells whether an argument can be told from others by how it begins.
+// startsWithToken reports whether an argument can be identified by a leading token.
 func startsWithToken(a *Arg) bool {
 	return a.Token != "" || (a.Type == "oneof" || a.Type == "block") && startsWithToken(&a.Args[0])
 }
@@ -159,7 +161,7 @@ func (m *generator) appendArg(a *Arg) {
 		case "oneof":
 			chosen := &a.Args[m.r.IntN(len(a.Args))]
 			if chosen.Token == "*" {
-				chosen = &a.Args[1] // an id of our own, as the server's would be another at each
+				chosen = &a.Args[1] // use an explicit ID, because each server would generate a different one
 			}
 			m.appendArg(chosen)
 		case "block":
@@ -200,7 +202,7 @@ func (m *generator) key() string {
 	if m.chance(0.03) {
 		family = pick(m, split("s l t h x none"))
 	} else if family == "z" && m.chance(0.1) && m.command.Name[0] == 'z' && len(m.keys) > 0 {
-		family = "t" // sets are sources of sorted sets, too
+		family = "t" // sorted set commands also accept sets as sources
 	}
 	return family + strconv.Itoa(1+m.r.IntN(m.keysPerFamily))
 }
@@ -213,14 +215,15 @@ func (m *draft) dropToken(token string) {
 	m.args = slices.DeleteFunc(m.args, func(w string) bool { return strings.EqualFold(w, token) })
 }
 
-// dropOption removes an option with its values, n words.
+// dropOption removes n arguments, starting at token.
 func (m *draft) dropOption(token string, n int) {
 	if i := slices.Index(m.args, token); i >= 0 {
 		m.args = slices.Delete(m.args, i, min(i+n, len(m.args)))
 	}
 }
 
-// mend changes what the grammar does not say: arguments that go with others, and what would leave a result to the server.
+// fixUp applies constraints that the grammar does not express: it reconciles dependent arguments and removes those that
+// would make the result implementation-defined.
 func (m *generator) fixUp() {
 	switch name := m.command.Name; name {
 	case "zrange", "zrangestore":
@@ -231,11 +234,11 @@ func (m *generator) fixUp() {
 		}
 	case "copy", "rename", "renamenx":
 		if m.family == "x" && !m.defaultConfig {
-			m.args = append(m.args[:1], "s1", "s2") // a copy of a stream has nodes of the usual size
+			m.args = append(m.args[:1], "s1", "s2") // a copied stream uses the default node size
 		}
 	case "geosearchstore", "georadius", "georadiusbymember":
 		if m.hasToken("STORE") || m.hasToken("STOREDIST") || name == "geosearchstore" {
-			m.dropToken("ANY") // any of them would do
+			m.dropToken("ANY") // ANY makes the result implementation-defined
 			if m.chance(0.9) {
 				m.dropToken("WITHDIST")
 				m.dropToken("WITHHASH")
@@ -256,7 +259,8 @@ func (m *generator) fixUp() {
 	}
 }
 
-// mendDistances stores distances at keys of their own, d1 and so on: the last digit is the mathematical library's.
+// redirectDistances makes STOREDIST write to a dedicated key, d1, because the last digit of a distance depends on the
+// math library.
 func (m *draft) redirectDistances() {
 	i := slices.Index(m.args, "STOREDIST")
 	switch {
@@ -268,7 +272,7 @@ func (m *draft) redirectDistances() {
 	}
 }
 
-// mendRange gives ZRANGE the limits that it is to understand.
+// fixRange gives ZRANGE and ZRANGESTORE bounds that suit their BYSCORE or BYLEX option.
 func (m *generator) fixRange() {
 	at := 2
 	if m.command.Name == "zrangestore" {
@@ -291,7 +295,8 @@ func (m *generator) fixRange() {
 	m.args[at], m.args[at+1] = m.draw(from), m.draw(from)
 }
 
-// flatten gives all members of a ZADD the score 0. Members may look like numbers, so options go first.
+// zeroScores rewrites a ZADD so that all members have score 0. It drops the options, because members may look like
+// numbers.
 func (m *generator) zeroScores() {
 	m.args = m.args[:2]
 	for range 1 + m.r.IntN(4) {
@@ -299,7 +304,7 @@ func (m *generator) zeroScores() {
 	}
 }
 
-// mendSort: what has the same weight, or comes out of a set unsorted, has no order.
+// fixSort removes STORE and LIMIT if the order is undefined, as it is for equal weights and for unsorted set members.
 func (m *generator) fixSort() {
 	unsorted := m.hasToken("BY") && (m.keys[0][0] == 't' || m.hasToken("ALPHA"))
 	if !unsorted {
@@ -309,7 +314,7 @@ func (m *generator) fixSort() {
 	m.dropOption("LIMIT", 3)
 }
 
-// spoil makes a command now and then what a client does in error.
+// corrupt occasionally makes the command malformed, as a buggy client would.
 func (m *generator) corrupt() {
 	first := len(m.command.Tokens)
 	if m.chance(0.1) {
@@ -331,7 +336,8 @@ func (m *generator) corrupt() {
 	}
 }
 
-// unspoilt are commands that with a word more or less would wait for long, take much memory, or leave a result to the server.
+// neverCorrupted lists the commands for which an extra or missing argument could block for a long time, use a lot of
+// memory, or make the result implementation-defined.
 var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": true, "bzpopmax": true, "blmove": true, "brpoplpush": true,
 	"blmpop": true, "bzmpop": true, "xread": true, "xreadgroup": true, "sort": true, "srandmember": true, "hrandfield": true,
 	"zrandmember": true, "setbit": true, "setrange": true, "bitfield": true, "xadd": true, "zrange": true, "zrangestore": true,

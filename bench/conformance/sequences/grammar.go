@@ -10,33 +10,33 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// replyLimit is far above what any command of a sequence takes.
+// replyTimeout is far longer than any command in a sequence takes.
 const replyTimeout = 20 * time.Second
 
-// An Arg is an argument as COMMAND DOCS describes it.
+// An Arg is a command argument as described by COMMAND DOCS.
 type Arg struct {
 	Name, Type, Token string
 	Optional          bool
-	Multiple          bool // it may be repeated,
-	MultipleToken     bool // and its token with it
+	Multiple          bool // the argument may be repeated
+	MultipleToken     bool // the token is repeated with the argument
 	Args              []Arg
 }
 
-// A Command is one that sequences are made of.
+// A Command describes the syntax of one command or subcommand.
 type Command struct {
-	Name   string   // in lower case, a subcommand as "xgroup create"
-	Tokens []string // what a client says, in upper case
+	Name   string   // lower case, such as "xgroup create"
+	Tokens []string // the name as a client sends it, in upper case
 	Group  string
 	Args   []Arg
 }
 
-// Grammar is commands of a server, by name.
+// A Grammar lists the commands of a server, sorted by name.
 type Grammar []Command
 
-// groups are those of the data commands, which sequences are made of.
+// dataGroups lists the command groups that sequences are generated from.
 var dataGroups = []string{"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic"}
 
-// ReadGrammar asks a server for its commands.
+// ReadGrammar builds a Grammar from the COMMAND DOCS of the server at addr.
 func ReadGrammar(addr string) (Grammar, error) {
 	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
@@ -49,7 +49,7 @@ func ReadGrammar(addr string) (Grammar, error) {
 	}
 	g := appendCommands(nil, docs)
 	if len(g) == 0 {
-		return nil, fmt.Errorf("COMMAND DOCS answered %.100s", docs.Format())
+		return nil, fmt.Errorf("COMMAND DOCS replied %.100s", docs.Format())
 	}
 	sort.Slice(g, func(i, j int) bool { return g[i].Name < g[j].Name })
 	return g, nil
@@ -68,7 +68,7 @@ func appendCommands(g Grammar, docs client.Value) Grammar {
 	return g
 }
 
-// field finds a value in a map of either protocol; there is a zero one if it has none.
+// field looks up name in a RESP2 or RESP3 map. It returns the zero value if name is missing.
 func field(m client.Value, name string) client.Value {
 	for i := 0; i+1 < len(m.Elems); i += 2 {
 		if string(m.Elems[i].Text) == name {

@@ -8,14 +8,15 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// An audit compares what two servers make of a command whose reply is each one's own. It answers what is wrong, or "".
+// A checker runs a command with a nondeterministic reply on both servers and validates the result. It returns a
+// description of the problem, or "" if there is none.
 type checker func(redis, troupe requester, args []string) string
 
-// asker sends a command and reads its reply.
+// A requester sends a command and returns its reply.
 type requester func(args ...string) client.Value
 
-// auditOf finds the audit of a command, nil if its replies can be compared. Such a command is sent alone, as others follow
-// from its reply.
+// checkerFor returns the checker for a command, or nil if its replies can be compared directly. A command with a
+// checker is not pipelined, because the checker sends further commands that depend on the reply.
 func checkerFor(args []string) checker {
 	switch commandName(args) {
 	case "spop":
@@ -34,12 +35,12 @@ func checkerFor(args []string) checker {
 
 func isNondeterministic(args []string) bool { return checkerFor(args) != nil }
 
-// both is what a difference between two replies is called.
+// formatDiff describes two replies that differ.
 func formatDiff(want, got client.Value) string {
 	return "redis-server:\n" + want.Format() + "\ntroupe:\n" + got.Format()
 }
 
-// alike tells whether two replies are equal but for what their scalars say. An error is its text.
+// sameShape reports whether two replies are equal apart from their scalar values. Errors must match exactly.
 func sameShape(a, b client.Value) bool {
 	if a.Kind == client.Error || b.Kind == client.Error {
 		return equal(a, b)
@@ -47,7 +48,7 @@ func sameShape(a, b client.Value) bool {
 	return a.Kind == b.Kind && a.Nil == b.Nil && slices.EqualFunc(a.Elems, b.Elems, sameShape)
 }
 
-// contents are the elements of a collection, with what belongs to each.
+// contents returns the elements of a collection, mapped to their values or scores.
 func contents(request requester, key string) map[string]string {
 	var all client.Value
 	width := 2
@@ -62,7 +63,7 @@ func contents(request requester, key string) map[string]string {
 	return parsePairs(all, width)
 }
 
-// pairs reads elements that come flat or, as RESP3 has them, in pairs.
+// parsePairs converts a flat array, or a RESP3 array of pairs, to a map.
 func parsePairs(v client.Value, width int) map[string]string {
 	out := map[string]string{}
 	for i := 0; i < len(v.Elems); i += width {
@@ -79,7 +80,8 @@ func parsePairs(v client.Value, width int) map[string]string {
 	return out
 }
 
-// auditRandom: as many as Redis would answer, all of them of the collection, and none twice unless that was asked for.
+// checkRandomMembers checks that Troupe returns as many elements as Redis, that all of them are in the collection, and
+// that there are no duplicates unless the count is negative.
 func checkRandomMembers(redis, troupe requester, args []string) string {
 	want, got := redis(args...), troupe(args...)
 	if !sameShape(want, got) {
@@ -98,16 +100,17 @@ func checkRandomMembers(redis, troupe requester, args []string) string {
 	members, returned := contents(troupe, args[1]), parsePairs(got, width)
 	for e, value := range returned {
 		if known, ok := members[e]; !ok || value != "" && value != known {
-			return fmt.Sprintf("troupe: %q is none of %s's: %q", e, args[1], members)
+			return fmt.Sprintf("troupe: %q is not an element of %s: %q", e, args[1], members)
 		}
 	}
 	if len(args) > 2 && args[2][0] != '-' && len(returned) != len(got.Elems)/width {
-		return "troupe: an element twice: " + got.Format()
+		return "troupe: duplicate element: " + got.Format()
 	}
 	return ""
 }
 
-// auditPop: what was popped was there, and is gone. Then Troupe's set is made what Redis's is.
+// checkPop checks that the popped members were in the set and have been removed. It then rewrites the set on both
+// servers with Redis's remaining members.
 func checkPop(redis, troupe requester, args []string) string {
 	if len(args) < 2 {
 		return checkRandomMembers(redis, troupe, args)
@@ -135,7 +138,7 @@ func checkPop(redis, troupe requester, args []string) string {
 		}
 	}
 	if len(after)+len(popped) != len(before) {
-		return fmt.Sprintf("troupe: %d members less %d are %d", len(before), len(popped), len(after))
+		return fmt.Sprintf("troupe: set had %d members, %d were popped, but %d remain", len(before), len(popped), len(after))
 	}
 	if len(after) == 0 || len(popped) == 0 {
 		return ""
@@ -163,10 +166,10 @@ func checkRandomKey(redis, troupe requester, args []string) string {
 	return ""
 }
 
-// maxScans is far above what a cursor takes to come back to 0.
+// maxScans is far more calls than a cursor needs to return to 0.
 const maxScans = 10_000
 
-// auditScan: all that Redis's whole walk finds is found, and nothing else.
+// checkScan checks that a full scan returns the same elements on both servers.
 func checkScan(redis, troupe requester, args []string) string {
 	want, err1 := scanAll(redis, args)
 	got, err2 := scanAll(troupe, args)
@@ -174,12 +177,12 @@ func checkScan(redis, troupe requester, args []string) string {
 		return formatDiff(err1, err2)
 	}
 	if !slices.Equal(want, got) {
-		return fmt.Sprintf("redis-server finds %q\ntroupe finds %q", want, got)
+		return fmt.Sprintf("redis-server returned %q\ntroupe returned %q", want, got)
 	}
 	return ""
 }
 
-// scanAll walks until the cursor is 0 again, or there is an error.
+// scanAll iterates until the cursor returns to 0 or the server replies with an error.
 func scanAll(request requester, args []string) (found []string, err client.Value) {
 	cursorIndex, width := 2, 1
 	switch commandName(args) {
@@ -205,7 +208,7 @@ func scanAll(request requester, args []string) (found []string, err client.Value
 	return slices.Compact(found), client.Value{}
 }
 
-// auditDump: each server makes the same value of the other's payload.
+// checkDump checks that each server restores the same value from the other's payload.
 func checkDump(redis, troupe requester, args []string) string {
 	want, got := redis(args...), troupe(args...)
 	if !sameShape(want, got) {
@@ -223,14 +226,14 @@ func checkDump(redis, troupe requester, args []string) string {
 	}{{"redis-server", redis, want}, {"redis-server", redis, got}, {"troupe", troupe, want}} {
 		payload := strconv.Quote(string(attempt.payload.Text))
 		if v := attempt.ask("RESTORE", copied, "0", string(attempt.payload.Text), "REPLACE"); v.Kind != client.Simple {
-			return attempt.name + " does not restore the payload " + payload + ": " + v.Format()
+			return attempt.name + " failed to restore the payload " + payload + ": " + v.Format()
 		}
 		restored := string(attempt.ask("DEBUG", "DIGEST-VALUE", copied).Elems[0].Text)
 		if digest == "" {
 			digest = restored
 		}
 		if restored != digest {
-			return attempt.name + " restores another value from the payload " + payload
+			return attempt.name + " restored a different value from the payload " + payload
 		}
 		attempt.ask("DEL", copied)
 	}

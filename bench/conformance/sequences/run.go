@@ -9,29 +9,29 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// A Match is a redis-server and a Troupe of one or more nodes that sequences are run on.
+// A Comparer runs sequences on a redis-server and on one or more Troupe nodes, and compares the results.
 type Comparer struct {
 	redis, troupe *server
-	hasSort       bool // the sequence has a SORT
+	hasSort       bool // the current sequence contains a SORT
 }
 
-// side is one of the two, with a connection to each node.
+// A server is one side of the comparison, with a connection to each of its nodes.
 type server struct {
 	name  string
 	nodes []*client.Conn
-	err   error // of a connection; nothing is sent any more
+	err   error // first connection error; nothing is sent after it
 }
 
-// A Difference is where two servers first were not the same.
+// A Difference describes the first point at which the two servers diverged.
 type Difference struct {
-	Call        int // of the sequence; one more than it has: its keys at the end
+	Call        int // index in Sequence.Calls, or len(Calls) if the final keys differ
 	Description string
 }
 
-// errBroken is a connection that ended, or a reply that did not come.
+// errNoReply means that a connection closed or a reply timed out.
 var errNoReply = errors.New("no reply")
 
-// NewMatch connects to the servers. resp is the protocol to speak.
+// NewComparer connects to the servers, using RESP version resp.
 func NewComparer(redis string, troupe []string, resp int) (*Comparer, error) {
 	m := &Comparer{redis: &server{name: "redis-server"}, troupe: &server{name: "troupe"}}
 	for range troupe {
@@ -44,7 +44,7 @@ func NewComparer(redis string, troupe []string, resp int) (*Comparer, error) {
 			return nil, err
 		}
 	}
-	// A Redis with nothing to do ends what blocks only as often as this, in a second.
+	// An idle Redis checks the timeouts of blocked clients only hz times per second.
 	m.redis.requester(0)("CONFIG", "SET", "hz", "500")
 	return m, m.err()
 }
@@ -70,7 +70,7 @@ func (m *Comparer) Close() {
 	}
 }
 
-// read reads a reply; one that does not come is an error reply, and the last.
+// read reads a reply. If that fails, it returns the failure as an error reply, both now and on all later calls.
 func (s *server) read(node int) client.Value {
 	if s.err == nil {
 		v, err := s.nodes[node].Read(replyTimeout)
@@ -103,10 +103,10 @@ func toBytes(args []string) [][]byte {
 	return out
 }
 
-// pipelined is how many calls are sent at once.
+// maxPipeline is the maximum number of calls sent in one pipeline.
 const maxPipeline = 32
 
-// Run runs a sequence on empty servers. There is no difference if it is nil.
+// Run flushes both servers and runs seq on them. It returns the first difference, or nil if there is none.
 func (m *Comparer) Run(seq Sequence) (*Difference, error) {
 	if err := m.prepare(seq.Setup); err != nil {
 		return nil, err
@@ -137,10 +137,10 @@ func containsSort(c Call) bool {
 	return slices.ContainsFunc(c.Inner, containsSort) || len(c.Args) > 0 && strings.HasPrefix(strings.ToLower(c.Args[0]), "sort")
 }
 
-// err is why the match cannot go on.
+// err returns the connection errors that make the Comparer unusable, if any.
 func (m *Comparer) err() error { return errors.Join(m.redis.err, m.troupe.err) }
 
-// prepare gives both servers the settings, which are Redis's but for those of setup, and no keys.
+// prepare configures both servers with Redis's defaults, overridden by setup, and flushes them.
 func (m *Comparer) prepare(setup [][2]string) error {
 	for _, pair := range slices.Concat(defaults, setup) {
 		for _, s := range []*server{m.redis, m.troupe} {
@@ -157,7 +157,7 @@ func (m *Comparer) prepare(setup [][2]string) error {
 	return m.err()
 }
 
-// together sends several calls in one pipeline and compares their replies.
+// runPipeline sends calls in one pipeline and compares their replies.
 func (m *Comparer) runPipeline(calls []Call) *Difference {
 	var all []byte
 	for i := range calls {
@@ -177,13 +177,14 @@ func (m *Comparer) runPipeline(calls []Call) *Difference {
 	return first
 }
 
-// same also knows that SORT makes Redis's sorted sets large ones, whatever their size, which is no promise.
+// equivalent extends the package-level equivalent to ignore a side effect of SORT: Redis converts sorted sets to
+// skiplists regardless of their size, which is not guaranteed behaviour.
 func (m *Comparer) equivalent(args []string, want, got client.Value) bool {
 	converted := m.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" && string(got.Text) == "listpack"
 	return converted || equivalent(args, want, got)
 }
 
-// compare reads the replies to a call and tells how they differ.
+// compare reads both servers' replies to a call and describes how they differ. It returns "" if they match.
 func (m *Comparer) compare(c *Call) string {
 	if c.Inner == nil {
 		want, got := m.redis.read(c.Node), m.troupe.read(c.Node)
@@ -220,10 +221,10 @@ func (m *Comparer) compare(c *Call) string {
 	return diff
 }
 
-// databases are those that sequences put keys into.
+// databases lists the databases that sequences write to.
 var databases = []string{"0", "1"}
 
-// compareKeys compares all keys with their encodings and times, and what groups of consumers have.
+// compareKeys compares all keys, including their encodings, expiry times and consumer groups.
 func (m *Comparer) compareKeys() string {
 	for _, db := range databases {
 		list := [][]string{{"SELECT", db}, {"KEYS", "*"}}
@@ -246,7 +247,7 @@ func (m *Comparer) compareKeys() string {
 	return ""
 }
 
-// all sends commands at once and reads their replies.
+// pipeline sends commands in one pipeline and returns their replies.
 func (s *server) pipeline(lines [][]string) []client.Value {
 	var sent []byte
 	for _, line := range lines {
@@ -260,7 +261,7 @@ func (s *server) pipeline(lines [][]string) []client.Value {
 	return out
 }
 
-// aboutKey are the commands that say all about a key.
+// inspectCommands returns the commands that report the full state of a key.
 func inspectCommands(key string) [][]string {
 	if key[0] == 'd' {
 		return [][]string{{"ZRANGE", key, "0", "-1", "WITHSCORES"}}
@@ -272,11 +273,11 @@ func inspectCommands(key string) [][]string {
 	return all
 }
 
-// readers are how to read values whole, by type.
+// readCommands maps each type to the command that reads a whole value.
 var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"}, "hash": {"HGETALL"},
 	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"}}
 
-// contents shows a key that is not the same, about which a command asked.
+// diffContents shows both servers' values of the key that query found to be different.
 func (m *Comparer) diffContents(db string, query []string) string {
 	key := query[len(query)-1]
 	if query[0] == "XINFO" {

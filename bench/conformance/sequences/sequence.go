@@ -7,41 +7,41 @@ import (
 	"strings"
 )
 
-// A Call is a command, or several in a transaction, that a client sends to one of a server's nodes.
+// A Call is a command or transaction that a client sends to one node.
 type Call struct {
 	Args  []string
 	Keys  []string
-	Inner []Call // a transaction of these; Words is empty then
+	Inner []Call // the commands of a transaction, in which case Args is empty
 	Mode  SendMode
 	Node  int
 }
 
-// How a command is sent.
+// SendMode specifies how a command is sent.
 type SendMode int
 
-// The ways to send a command.
+// Send modes.
 const (
 	Plain            SendMode = iota
-	ScriptDeclared            // called by a script that declares its keys,
-	ScriptUndeclared          // and by one that does not
+	ScriptDeclared            // called from a script that declares its keys
+	ScriptUndeclared          // called from a script that does not declare its keys
 )
 
-// script calls the command that its arguments are.
+// script runs the command given in its arguments.
 const script = "return redis.call(unpack(ARGV))"
 
-// A Sequence is what the seed makes of the grammar.
+// A Sequence is the list of calls generated from one seed.
 type Sequence struct {
 	Seed  uint64
-	Setup [][2]string // settings, other than Redis's
+	Setup [][2]string // settings that differ from Redis's defaults
 	Calls []Call
 }
 
-// defaults are Redis's values of all settings in setups.
+// defaults holds Redis's default for every setting used in setups.
 var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-listpack-value", "64"}, {"zset-max-listpack-entries", "128"},
 	{"zset-max-listpack-value", "64"}, {"set-max-intset-entries", "512"}, {"list-max-listpack-size", "-2"},
 	{"stream-node-max-entries", "100"}, {"stream-node-max-bytes", "4096"}, {"hll-sparse-max-bytes", "3000"}}
 
-// setups make collections change their encoding early, by their length or by that of their elements.
+// setups lower the limits on collection length or element size, so that collections change their encoding early.
 var setups = [][][2]string{
 	nil,
 	{{"hash-max-listpack-entries", "4"}, {"zset-max-listpack-entries", "4"}, {"set-max-intset-entries", "4"}, {"list-max-listpack-size", "4"},
@@ -49,10 +49,11 @@ var setups = [][][2]string{
 	{{"hash-max-listpack-value", "8"}, {"zset-max-listpack-value", "8"}, {"list-max-listpack-size", "-1"}, {"stream-node-max-bytes", "100"}},
 }
 
-// sameSetup is how many seeds in a row share their settings: to change those of a cluster takes longer than a command.
+// seedsPerSetup is the number of consecutive seeds that share a setup, because reconfiguring a cluster is slow compared
+// with a command.
 const seedsPerSetup = 50
 
-// Make makes the sequence of a seed.
+// Generate returns the sequence for seed. It has at least length calls, spread over the given number of nodes.
 func Generate(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence {
 	m := &generator{r: rand.New(rand.NewPCG(seed, 1)), grammar: g, payloads: payloads, lastID: 1}
 	seq := Sequence{Seed: seed, Setup: setups[seed/seedsPerSetup%uint64(len(setups))]}
@@ -90,7 +91,7 @@ func (m *generator) transaction(first Call) Call {
 	return all
 }
 
-// lines are the commands that a client sends for the call.
+// lines returns the commands that a client sends for the call.
 func (c *Call) lines() [][]string {
 	switch {
 	case c.Inner != nil:
@@ -107,7 +108,7 @@ func (c *Call) lines() [][]string {
 	return [][]string{c.Args}
 }
 
-// String writes the call as lines of a case file, which redis-cli understands as well.
+// String formats the call as case file lines, which redis-cli also accepts.
 func (c *Call) String() string {
 	var out []string
 	for _, line := range c.lines() {
@@ -116,7 +117,7 @@ func (c *Call) String() string {
 	return strings.Join(out, "\n")
 }
 
-// Line writes a command as redis-cli reads it.
+// FormatCommand formats a command with redis-cli's quoting.
 func FormatCommand(args []string) string {
 	quoted := make([]string, len(args))
 	for i, w := range args {
@@ -125,7 +126,7 @@ func FormatCommand(args []string) string {
 		}
 	}
 	if quoted[0] == args[0] && strings.ToUpper(args[0]) != args[0] {
-		quoted[0] = `"` + args[0] + `"` // lower-case words are directives in case files
+		quoted[0] = `"` + args[0] + `"` // an unquoted lower-case word is a directive in a case file
 	}
 	return strings.Join(quoted, " ")
 }

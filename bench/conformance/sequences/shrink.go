@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// shrinkLimit bounds the search for a shorter sequence.
+// shrinkTimeout limits the time spent searching for a shorter sequence.
 const shrinkTimeout = 15 * time.Second
 
-// Shrink looks for the shortest sequence that still ends in a difference. It needs one that does.
+// Shrink searches for the shortest sequence that still produces a difference. Running seq must have produced found.
 func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
 	end := time.Now().Add(shrinkTimeout)
 	differs := func(calls []Call) bool {
@@ -31,7 +31,7 @@ func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Differenc
 		seq.Calls = seq.Calls[:found.Call+1]
 	}
 	if !differs(seq.Calls) {
-		found.Description += "\n(once: the same sequence then ended in no difference)"
+		found.Description += "\n(not reproducible: the sequence showed no difference when it was run again)"
 		return seq, found
 	}
 	for size := len(seq.Calls) / 2; size > 0; {
@@ -52,7 +52,7 @@ func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Differenc
 	return seq, found
 }
 
-// removeParts tries the sequence without each part of size calls.
+// removeParts tries to remove each run of size calls, and reports whether it removed any.
 func removeParts(calls func() []Call, size int, differs func([]Call) bool) (removed bool) {
 	for at := 0; at < len(calls()); {
 		rest := slices.Delete(slices.Clone(calls()), at, min(at+size, len(calls())))
@@ -71,7 +71,7 @@ func replaced(calls []Call, at int, by Call) []Call {
 	return out
 }
 
-// simplerCalls are ways to make a call simpler, each of which answers nil when there is nothing more to it.
+// simplifications returns functions that each simplify a call by one step, or return nil if they no longer apply.
 func simplifications(c *Call) []func(*Call) *Call {
 	out := []func(*Call) *Call{
 		func(c *Call) *Call { return changed(c, c.Node != 0, func(c *Call) { c.Node = 0 }) },
@@ -102,7 +102,7 @@ func changed(c *Call, possible bool, change func(*Call)) *Call {
 	return &next
 }
 
-// Report writes a difference and how to come to it, as a case whose lines redis-cli takes.
+// Report formats a difference and the sequence that reproduces it as a case, whose lines can be pasted into redis-cli.
 func Report(seq Sequence, d *Difference) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "=== seed %d\n", seq.Seed)

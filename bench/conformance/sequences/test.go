@@ -8,21 +8,23 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-// Which sequences Test runs. Those of all tests together take seconds unless more are asked for.
+// These flags select the sequences that Test runs. With the defaults, all tests together take a few seconds.
 var (
-	count    = flag.Uint64("sequences", 0, "how many random sequences of commands each test runs; 0: a few")
-	first    = flag.Uint64("sequences.from", 0, "seed of the first of them")
-	length   = flag.Int("sequences.length", 200, "commands in each of them")
-	failures = flag.Int("sequences.failures", 1, "after how many differences a test of them ends")
+	count    = flag.Uint64("sequences", 0, "number of random command sequences per test (0 uses the test's default)")
+	first    = flag.Uint64("sequences.from", 0, "seed of the first sequence")
+	length   = flag.Int("sequences.length", 200, "number of commands per sequence")
+	failures = flag.Int("sequences.failures", 1, "stop a test after this many differences")
 )
 
-// Test runs sequences on a redis-server and the nodes of a Troupe, in both protocols: as many as the flags say, or else few.
+// Test runs sequences on a redis-server and on the given Troupe nodes, alternating between RESP2 and RESP3. It runs
+// defaultCount sequences unless the -sequences flag is set.
 func Test(t testing.TB, redis string, troupe []string, defaultCount uint64) {
 	t.Helper()
 	TestWith(t, redis, troupe, defaultCount, func(Sequence) func() { return func() {} })
 }
 
-// TestWith is Test that calls before for each sequence, and its result while both servers have the sequence's keys.
+// TestWith is like Test, but calls before ahead of each sequence. If the sequence passes, it calls the returned
+// function while both servers still hold the sequence's keys.
 func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, before func(Sequence) (after func())) {
 	t.Helper()
 	grammar, err := ReadGrammar(redis)
@@ -70,7 +72,7 @@ func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, 
 	}
 }
 
-// makePayloads asks a redis-server for what RESTORE is given: values of all types, small and large, and damaged ones.
+// makePayloads uses a redis-server to build RESTORE payloads: small and large values of all types, and corrupt ones.
 func makePayloads(addr string) ([]string, error) {
 	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {

@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// A pool is the values that an argument may have: usual ones, and now and then an odd one.
+// A pool holds the possible values of an argument: the usual ones, and odd ones that are drawn occasionally.
 type pool struct{ usual, odd []string }
 
-// edges are integers at the ends of their types, and what is none. Like that of doubles, none is out of range for strtoull.
+// edgeIntegers holds integers at the limits of their types, and strings that are not integers. For the reason given at
+// doubles, none is out of range for strtoull.
 var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 9223372036854775808 -9223372036854775809
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
@@ -17,15 +18,16 @@ var (
 	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
 	geoMembers = pool{split("a b c d"), []string{"none", ""}}
 	counts     = pool{split("1 2 3 10"), edgeIntegers}
-	// Answers of random elements are as long as asked for, so there is no great negative count but those that are refused.
+	// A negative count determines the length of the reply, so the only large negative count is one that is rejected.
 	sampleCounts = pool{split("0 1 2 3 5 -1 -2 -7 100"), split("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
-	// None is out of range: that leaves something behind in a redis-server, by which its next SORT may fail.
+	// No value is out of range, because that leaves error state behind in redis-server, which can make its next SORT
+	// fail.
 	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"), append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
 		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
 		"", " 1", "1 ")}
 	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.odd}
 	lexBounds   = pool{append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), "")}
-	// small offsets: what is written there is stored.
+	// Offsets are small, because writing at an offset allocates the value up to it.
 	offsets         = pool{split("0 1 2 3 7 8 9 15 31 64 100 400"), split("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
 	bitOffsets      = pool{split("0 1 2 3 7 8 9 15 31 64 100 400 3000"), split("-1 4294967296 9223372036854775807 -9223372036854775808 abc 1.0")}
 	bitfieldOffsets = pool{append(split("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), split("-1 #-1 #9223372036854775807 4294967296 # abc")}
@@ -46,7 +48,7 @@ var (
 	consumers     = pool{split("c1 c2 c3"), []string{""}}
 )
 
-// values are the pools of arguments, by command and name, by name, or by type.
+// values maps an argument to its pool. A key is "command argument", an argument name, or a type.
 var values = map[string]pool{
 	"integer": integers, "double": doubles, "string": members, "pattern": patterns,
 
@@ -67,7 +69,8 @@ var values = map[string]pool{
 	"georadiusbymember member": geoMembers, "georadiusbymember_ro member": geoMembers, "geopos member": geoMembers, "geohash member": geoMembers,
 	"geosearch count": counts, "geosearchstore count": counts, "georadius count": counts, "georadiusbymember count": counts,
 	"georadius_ro count": counts, "georadiusbymember_ro count": counts, "lmpop count": counts, "zmpop count": counts, "blmpop count": counts,
-	"bzmpop count": counts, "xautoclaim count": {split("1 2 3 10"), split("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")}, // much memory for a great one may not be there
+	// A large count might allocate more memory than is available.
+	"bzmpop count": counts, "xautoclaim count": {split("1 2 3 10"), split("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")},
 	"lpos len":        {split("0 1 2 10 100"), edgeIntegers},
 	"setrange offset": offsets, "setbit offset": bitOffsets, "getbit offset": bitOffsets, "setbit value": {split("0 1"), split("2 -1 abc")},
 	"bitfield offset": bitfieldOffsets, "bitfield_ro offset": bitfieldOffsets, "bitpos bit": {split("0 1"), split("2 -1 abc")},
@@ -85,7 +88,7 @@ var values = map[string]pool{
 
 func split(text string) []string { return strings.Fields(text) }
 
-// value chooses what an argument says.
+// value picks a value for an argument.
 func (m *generator) value(a *Arg) string {
 	if f := m.specialGenerator(a); f != nil {
 		return f()
@@ -105,7 +108,8 @@ func (m *generator) draw(p pool) string {
 	return pick(m, p.usual)
 }
 
-// special finds what makes the values that depend on others: counts of keys, times and the ids of streams.
+// specialGenerator returns a generator for arguments that depend on other state: key counts, times and stream IDs. It
+// returns nil for other arguments.
 func (m *generator) specialGenerator(a *Arg) func() string {
 	switch a.Name {
 	case "numkeys":
@@ -148,13 +152,13 @@ func (m *generator) restoreTime(a *Arg) func() string {
 	}
 }
 
-// Times are so far apart that a moment more or less between two servers decides nothing: the next one is always a
-// thousand seconds later or earlier than all before it.
+// Each generated time is at least 1,000 seconds away from all earlier ones, so that the small delay between the two
+// servers cannot affect a result.
 const (
 	timeStep      = 1000
 	baseTTL       = 200_000_000  // seconds
 	year2100      = 4102444800   // seconds
-	pastTimestamp = "1000000000" // a year 2001 in seconds, 1970 in milliseconds
+	pastTimestamp = "1000000000" // the year 2001 as seconds, or 1970 as milliseconds
 )
 
 func (m *generator) duration(unit int) string {
@@ -179,7 +183,7 @@ func (m *generator) nextOffset() int {
 	return m.expiryCount
 }
 
-// id names an entry of a stream: mostly one that was added not long ago.
+// id returns a stream entry ID, usually that of a recently added entry.
 func (m *generator) id() string {
 	switch m.command.Name {
 	case "xadd":
@@ -217,7 +221,7 @@ func (m *generator) newID() string {
 	return id
 }
 
-// bound is an end of a range of entries.
+// rangeBound returns the start or end of a range of stream entries.
 func (m *generator) rangeBound() string {
 	switch {
 	case m.chance(0.5):

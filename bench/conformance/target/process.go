@@ -16,31 +16,31 @@ import (
 )
 
 const (
-	startTimeout = 20 * time.Second // far above a start on a loaded machine; only a server that never comes meets it
-	stopTimeout  = 5 * time.Second  // how long SIGTERM has before SIGKILL
+	startTimeout = 20 * time.Second // generous, even for a loaded machine
+	stopTimeout  = 5 * time.Second  // time between SIGTERM and SIGKILL
 	pollInterval = 5 * time.Millisecond
-	logTail      = 8 << 10 // bytes of a failed server's output that the test shows
+	logTail      = 8 << 10 // bytes of server output to show when a test fails
 )
 
-// Server is one running server process.
+// Server is a running server process.
 type Server struct {
 	Addr string // "127.0.0.1:port"
 	PID  int
 
 	cmd  *exec.Cmd
 	log  syncBuffer
-	done chan struct{} // closed when the process has ended
-	err  error         // how it ended; valid once done is closed
+	done chan struct{} // closed when the process exits
+	err  error         // exit status; valid once done is closed
 }
 
 // Log returns what the process has written to stdout and stderr so far.
 func (s *Server) Log() string { return s.log.String() }
 
-// Done is closed when the process has ended, by itself or by Stop.
+// Done returns a channel that is closed when the process exits.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Stop ends the process and waits for it. It returns how the process ended (nil for exit code 0), also when it had
-// ended before, and may be called again.
+// Stop terminates the process and waits for it. It returns the exit status, which is nil for exit code 0, even if the
+// process had already exited. It may be called more than once.
 func (s *Server) Stop() error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -52,7 +52,7 @@ func (s *Server) Stop() error {
 	return s.err
 }
 
-// Kill ends the process at once with SIGKILL and waits for it.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (s *Server) Kill() {
 	_ = s.cmd.Process.Kill()
 	<-s.done
@@ -86,7 +86,7 @@ func (s *Server) awaitPing() error {
 	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(pollInterval) {
 		select {
 		case <-s.done:
-			return errors.New("ended before it answered PING")
+			return errors.New("exited before responding to PING")
 		default:
 		}
 		c, err := client.Dial(s.Addr, time.Second)
@@ -95,12 +95,12 @@ func (s *Server) awaitPing() error {
 		}
 		v, err := c.Do(time.Second, "PING")
 		_ = c.Close()
-		// An error reply (NOAUTH, say) is an answer too: the server is up.
+		// An error reply such as NOAUTH also shows that the server is up.
 		if err == nil && (v.Kind == client.Simple || v.Kind == client.Error) {
 			return nil
 		}
 	}
-	return errors.New("did not answer PING in time")
+	return errors.New("timed out waiting for a reply to PING")
 }
 
 func freePort(t testing.TB) int {
@@ -112,7 +112,7 @@ func freePort(t testing.TB) int {
 	return ports[0]
 }
 
-// syncBuffer collects a process's output while the test may read it.
+// syncBuffer is a buffer for process output that is safe for concurrent use.
 type syncBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

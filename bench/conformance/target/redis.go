@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// RedisVersion is the release that goldens are recorded from and that live comparisons run against.
+// RedisVersion is the Redis release used for golden files and live comparisons.
 const RedisVersion = "7.0.15"
 
-// requireRedisEnv set to 1 turns the absence of redis-server into a failure, as it must be in CI.
+// requireRedisEnv names the variable that, when set to 1, makes a missing redis-server a test failure. CI must set it.
 const requireRedisEnv = "TROUPE_REQUIRE_REDIS"
 
-// StartRedis runs redis-server on a free loopback port, keeping nothing on disk, with args added to its command line.
-// Without a redis-server of RedisVersion the test is skipped, or fails when TROUPE_REQUIRE_REDIS=1.
+// StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. If
+// RedisVersion is not installed, the test is skipped, or fails if TROUPE_REQUIRE_REDIS=1.
 func StartRedis(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, missing := findRedis()
@@ -25,7 +25,7 @@ func StartRedis(t testing.TB, args ...string) *Server {
 	return startServer(t, bin, args)
 }
 
-// The environment variables that hold the paths of the newer servers. They are not looked up on PATH, because both
+// These environment variables hold the paths of the newer servers. They are not looked up on PATH, because both
 // packages install a program named redis-server.
 const (
 	Redis8Env = "TROUPE_REDIS8_SERVER" // redis-server 8.8
@@ -44,12 +44,12 @@ func StartValkey(t testing.TB, args ...string) *Server {
 	return startServer(t, serverFromEnv(t, ValkeyEnv, "9.1"), args)
 }
 
-// serverFromEnv returns the program that an environment variable names, which must be of the given release.
+// serverFromEnv returns the binary named by an environment variable, and checks that it is the given release.
 func serverFromEnv(t testing.TB, variable, release string) string {
 	t.Helper()
 	bin := os.Getenv(variable)
 	if bin == "" {
-		skipOrFail(t, variable+" does not name a server of release "+release)
+		skipOrFail(t, variable+" is not set; it must point to a server of release "+release)
 	}
 	if out, err := exec.Command(bin, "--version").CombinedOutput(); !strings.Contains(string(out), "v="+release+".") {
 		t.Fatalf("%s=%s is not a server of release %s: %s %v", variable, bin, release, out, err)
@@ -57,7 +57,7 @@ func serverFromEnv(t testing.TB, variable, release string) string {
 	return bin
 }
 
-// skipOrFail ends a test that lacks a server.
+// skipOrFail skips a test whose server is missing, or fails it if TROUPE_REQUIRE_REDIS=1.
 func skipOrFail(t testing.TB, reason string) {
 	t.Helper()
 	if os.Getenv(requireRedisEnv) == "1" {
@@ -69,9 +69,10 @@ func skipOrFail(t testing.TB, reason string) {
 func startServer(t testing.TB, bin string, args []string) *Server {
 	t.Helper()
 	port := freePort(t)
-	// Its port for other nodes would else be one that nobody has looked at.
+	// Set the cluster bus port explicitly, because the default one might not be free.
 	base := []string{"--port", strconv.Itoa(port), "--cluster-port", strconv.Itoa(freePort(t)), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"}
-	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") { // a file comes first, and says the rest
+	// A config file must come first, and replaces the other flags.
+	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") {
 		base, args = []string{args[0], "--port", strconv.Itoa(port)}, args[1:]
 	}
 	cmd := exec.Command(bin, append(base, args...)...)
@@ -79,7 +80,7 @@ func startServer(t testing.TB, bin string, args []string) *Server {
 	return run(t, cmd, port)
 }
 
-// findRedis returns the binary, or why there is none.
+// findRedis returns the path of redis-server, or the reason why it is unavailable.
 func findRedis() (bin, missing string) {
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {

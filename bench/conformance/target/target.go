@@ -13,18 +13,18 @@ import (
 	"testing"
 )
 
-// Options shapes a troupe process.
+// Options configures a troupe process.
 type Options struct {
-	Args []string // further command-line arguments, after "--port N"
-	Env  []string // further "NAME=value" settings, on top of the test's own environment
-	// Shadow gives each shard a copy that is made of its records, and compared with it after
-	// each command: one that is another makes the command fail.
+	Args []string // extra command-line arguments, placed after "--port N"
+	Env  []string // extra "NAME=value" variables, added to the test's environment
+	// Shadow builds a second copy of each shard from its log records and compares the two after every command. A
+	// mismatch fails the command.
 	Shadow bool
-	Dir    string // the working folder; "": a new one
+	Dir    string // working directory; defaults to a new temporary directory
 }
 
-// Start builds cmd/troupe (once per test binary), runs it on a free loopback port and returns when it answers PING.
-// The server is stopped when the test ends. Any failure ends the test.
+// Start builds cmd/troupe (once per test binary), runs it on a free loopback port, and returns once it responds to
+// PING. The server is stopped when the test ends. Any error fails the test immediately.
 func Start(t testing.TB, opt Options) *Server {
 	t.Helper()
 	build := Build
@@ -36,7 +36,7 @@ func Start(t testing.TB, opt Options) *Server {
 		t.Fatalf("build troupe: %v", err)
 	}
 	port := freePort(t)
-	// Isolated: whatever else runs on this machine is left alone.
+	// --isolated keeps the node from joining other nodes on this machine.
 	args := append([]string{"--isolated", "--save", "", "--port", strconv.Itoa(port)}, opt.Args...)
 	cmd := exec.Command(bin, args...)
 	cmd.Env = slices.Concat(os.Environ(), NodeEnv(!slices.Contains(opt.Args, "--isolated=false")), opt.Env)
@@ -46,11 +46,11 @@ func Start(t testing.TB, opt Options) *Server {
 	return run(t, cmd, port)
 }
 
-// ClusterSecret is the cluster secret of the nodes that tests start.
+// ClusterSecret is the cluster secret of all nodes started by tests.
 const ClusterSecret = "the cluster secret of the tests"
 
-// NodeEnv returns the environment variables for a node that a test starts. They keep it out of the home directory, and
-// make it take free ports, because those derived from a random client port may belong to another test.
+// NodeEnv returns the environment variables for a node started by a test. They keep it out of the home directory and
+// make it choose free ports, because the ports derived from a random client port may belong to another test.
 func NodeEnv(isolated bool) []string {
 	env := []string{"TROUPE_CLUSTER_MODE_PORT=0", "TROUPE_CONSOLE_PORT=0"}
 	if !isolated {
@@ -63,7 +63,7 @@ func NodeEnv(isolated bool) []string {
 // Build compiles cmd/troupe and returns the path of the binary.
 func Build() (string, error) { return buildPlain() }
 
-// BuildNext compiles cmd/troupe as a later version, which knows more commands.
+// BuildNext compiles cmd/troupe as a simulated later version that supports additional commands.
 func BuildNext() (string, error) { return buildNext() }
 
 var (
@@ -91,7 +91,7 @@ func build(name string, flags ...string) (string, error) {
 	return bin, nil
 }
 
-// ModuleRoot walks up from the working folder to the one that holds go.mod.
+// ModuleRoot returns the nearest directory, at or above the working directory, that contains go.mod.
 func ModuleRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -103,7 +103,7 @@ func ModuleRoot() (string, error) {
 		}
 		parent := filepath.Dir(dir)
 		if parent == dir {
-			return "", fmt.Errorf("no go.mod at or above the working folder")
+			return "", fmt.Errorf("no go.mod in the working directory or its parents")
 		}
 		dir = parent
 	}

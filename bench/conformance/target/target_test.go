@@ -15,7 +15,7 @@ func TestModuleRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(root, "bench", "conformance", "target")); err != nil {
-		t.Errorf("%s does not hold this package: %v", root, err)
+		t.Errorf("%s does not contain this package: %v", root, err)
 	}
 }
 
@@ -27,7 +27,7 @@ func TestRedisStartsRespondsAndStops(t *testing.T) {
 	}
 	defer c.Close()
 	if v, err := c.Do(time.Second, "SELECT", "3"); err != nil || v.Kind != client.Error {
-		t.Errorf("SELECT 3 of 3 databases: %v %v", v.Format(), err)
+		t.Errorf("SELECT 3 with 3 databases: got %v %v, want an error reply", v.Format(), err)
 	}
 	if err := s.Stop(); err != nil {
 		t.Errorf("stop: %v", err)
@@ -35,13 +35,13 @@ func TestRedisStartsRespondsAndStops(t *testing.T) {
 	select {
 	case <-s.Done():
 	default:
-		t.Error("Stop came back before the process ended")
+		t.Error("Stop returned before the process exited")
 	}
 	if err := s.Stop(); err != nil {
-		t.Errorf("a second stop: %v", err)
+		t.Errorf("second stop: %v", err)
 	}
 	if s.Log() == "" {
-		t.Error("no log was kept")
+		t.Error("no output was captured")
 	}
 }
 
@@ -49,6 +49,6 @@ func TestKilledServerReportsError(t *testing.T) {
 	s := StartRedis(t)
 	s.Kill()
 	if s.Stop() == nil {
-		t.Error("a killed server reports a clean end")
+		t.Error("a killed server reported a clean exit")
 	}
 }

@@ -15,27 +15,27 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// readBuffer is one loop's buffer for replies. It holds the answers to a
-// pipeline of 64 MGETs of ten 64-byte values in one read.
+// readBuffer is the size of a loop's reply buffer. One read can hold the replies to a pipeline of 64 MGETs of ten
+// 64-byte values.
 const readBuffer = 64 << 10
 
-// Builtin is the driver of this package. The zero value is ready.
+// Builtin is the built-in load driver. The zero value is ready to use.
 type Builtin struct {
-	loops func([]net.Conn, []*pipe) (loop, error) // nil takes the platform's best
+	loops func([]net.Conn, []*pipe) (loop, error) // nil selects the best loop for the platform
 }
 
-// Name is "builtin".
+// Name returns "builtin".
 func (Builtin) Name() string { return "builtin" }
 
-// loop owns some connections and drives them through a round.
+// loop owns a set of connections and drives them through a round.
 type loop interface {
-	// run returns once the quota is spent and every reply is in, or with the
-	// first error. It adds to done and records latencies in h.
+	// run returns when the quota is used up and every reply has arrived, or at the first error. It adds completed
+	// requests to done and records latencies in h.
 	run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error
 	close()
 }
 
-// Open connects job.Clients connections and spreads them over job.Threads loops.
+// Open opens job.Clients connections and spreads them across job.Threads loops.
 func (d Builtin) Open(ctx context.Context, job Job) (Session, error) {
 	template := workload.Compile(job.Workload.Request, job.Pipeline)
 	routes, err := newRoutes(&job, job.Workload.Key)
@@ -80,7 +80,7 @@ func (d Builtin) open(ctx context.Context, job Job, t *workload.Template, r *rou
 	return s, nil
 }
 
-// share is the part of n things that the i-th of parts gets.
+// share returns the size of the i-th part when n items are split evenly.
 func share(n, parts, i int) int {
 	return (n + parts - 1 - i) / parts
 }
@@ -97,14 +97,14 @@ type session struct {
 	pipes []*pipe
 }
 
-// Close ends all connections.
+// Close closes all connections.
 func (s *session) Close() {
 	for _, l := range s.loops {
 		l.close()
 	}
 }
 
-// Round runs all loops until the limit.
+// Round runs all loops until the limit is reached.
 func (s *session) Round(ctx context.Context, limit Limit) (Outcome, error) {
 	var stop atomic.Bool
 	defer context.AfterFunc(ctx, func() { stop.Store(true) })()
@@ -123,7 +123,7 @@ func (s *session) Round(ctx context.Context, limit Limit) (Outcome, error) {
 		hists[i] = newHistogram()
 		running.Go(func() {
 			if errs[i] = l.run(q, &stop, progress, hists[i]); errs[i] != nil {
-				stop.Store(true) // one broken loop ends the round for all
+				stop.Store(true) // one failed loop stops the whole round
 			}
 		})
 	}
@@ -153,16 +153,15 @@ func (s *session) resetNulls() (n int64) {
 	return n
 }
 
-// prefillPipeline is deep enough that the system calls no longer count.
+// prefillPipeline is deep enough to make system call overhead negligible.
 const prefillPipeline = 64
 
-// prefillClients keep the server busy while the loop prepares the next requests.
+// prefillClients is enough to keep the server busy while the loop prepares the next requests.
 const prefillClients = 8
 
-// Prefill sends what a workload needs to be there, every number of its space in
-// order and at least once. The job's Workload and Pipeline do not matter. One
-// loop does it, since the numbers are handed out in one order. Slot-aware
-// clients fill one owner after the other.
+// Prefill writes the data that a workload needs, using every number of its space in order and at least once. It ignores
+// the job's Workload and Pipeline. It uses a single loop, because the numbers come from one sequence. Slot-aware
+// clients fill one primary at a time.
 func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (Outcome, error) {
 	job.Threads = 1
 	job.Clients = prefillClients
@@ -187,12 +186,12 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 		}
 		all.Requests += out.Requests
 		all.Elapsed += out.Elapsed
-		all.Latency.Max = max(all.Latency.Max, out.Latency.Max) // percentiles cannot be put together
+		all.Latency.Max = max(all.Latency.Max, out.Latency.Max) // percentiles cannot be merged
 	}
 	return all, nil
 }
 
-// prefill sends so many requests with the numbers of a source.
+// prefill sends count requests with numbers from the given source.
 func (d Builtin) prefill(ctx context.Context, job Job, fill workload.Prefill, r *routes, count uint64, numbers workload.Source) (Outcome, error) {
 	template := workload.Compile(fill.Request, int(min(prefillPipeline, count)))
 	s, err := d.open(ctx, job, template, r, func(int) *workload.Sources {

@@ -1,19 +1,15 @@
-// Package drive puts load on a server and measures how fast the answers come.
+// Package drive sends load to a server and measures throughput and latency.
 //
-// A Driver opens a Session, a set of connections that sends one kind of request,
-// and a Session runs rounds. Two drivers exist. Builtin sends prebuilt pipelines
-// from a few event loops: it overwrites the digits of the keys, writes, counts the
-// replies, and so leaves nearly all of a small machine to the server. Its loops
-// are epoll loops on Linux and a goroutine a connection elsewhere; both feed the
-// same pipe, which holds all there is to decide. RedisBenchmark runs the
-// installed redis-benchmark instead, for figures that others can repeat.
+// A Driver opens a Session, which is a set of connections that send one kind of request, and a Session runs rounds.
+// There are two drivers. Builtin sends prebuilt pipelines from a few event loops. It only overwrites the digits of the
+// keys, writes the buffer and counts the replies, which leaves nearly all of a small machine to the server. It uses
+// epoll on Linux and one goroutine per connection elsewhere; both share the protocol logic in pipe. RedisBenchmark runs
+// the installed redis-benchmark instead, for results that others can reproduce.
 //
-// Clients are plain, spread over all addresses, or slot-aware: routes says who is
-// connected where and which keys it draws.
+// Clients are either plain, and spread across all addresses, or slot-aware. The routes type decides where each client
+// connects and which keys it uses.
 //
-// Any error reply, lost connection or silent server fails the round: a figure is
-// only given for work that was done. Steady is the opposite: a load that goes on
-// whatever happens, counts what failed, and connects anew; it is driven by a
-// goroutine a connection, as it is about latency at a rate, not about the most
-// that a server can do.
+// An error reply, a lost connection or an unresponsive server fails the round, so that results only cover work that was
+// really done. Steady is the opposite: it counts failures, reconnects and keeps going. It uses one goroutine per
+// connection, because it measures latency at a given rate and not peak throughput.
 package drive

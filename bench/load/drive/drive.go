@@ -13,11 +13,10 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// Job is what a session sends and where.
+// Job describes what a session sends, and to which servers.
 type Job struct {
-	Endpoints []target.Endpoint // clients are spread evenly over them
-	// Slots makes the clients slot-aware: each is connected to one owner and asks
-	// it for its own keys only. nil leaves them plain.
+	Endpoints []target.Endpoint // clients are spread evenly across them
+	// Slots, if not nil, makes the clients slot-aware: each connects to one primary and uses only that primary's keys.
 	Slots    *target.SlotMap
 	Workload workload.Workload
 	Shape    workload.Shape
@@ -25,11 +24,11 @@ type Job struct {
 	Pipeline int // requests a connection sends before it reads
 	Clients  int // connections
 	Threads  int // event loops of the built-in driver
-	// Progress counts the replied requests while a round runs.
+	// Progress counts the completed requests while a round runs.
 	Progress *atomic.Int64
 }
 
-// where names the job's addresses for errors.
+// addresses returns the job's addresses, for error messages.
 func (j *Job) addresses() string {
 	all := make([]string, len(j.Endpoints))
 	for i, e := range j.Endpoints {
@@ -38,32 +37,32 @@ func (j *Job) addresses() string {
 	return strings.Join(all, ",")
 }
 
-// Limit ends a round after Requests, or after Duration when Requests is 0.
-// Rounds end at whole pipelines, so they may run up to one pipeline over.
+// Limit ends a round after Requests requests, or after Duration if Requests is 0. Rounds consist of whole pipelines, so
+// they may exceed the limit by up to one pipeline.
 type Limit struct {
 	Requests int64
 	Duration time.Duration
 }
 
-// Outcome is what a round did.
+// Outcome is the result of a round.
 type Outcome struct {
 	Requests int64
 	Elapsed  time.Duration
 	Latency  Latency
-	Nulls    int64 // null replies, nested ones included; not known to RedisBenchmark
+	Nulls    int64 // null replies, including nested ones; RedisBenchmark does not count them
 }
 
-// Latency are percentiles over the requests of a round. With a pipeline, a
-// request's latency runs from the writing of its pipeline to its reply.
+// Latency holds the latency percentiles of a round. A request's latency is measured from the write of its pipeline to
+// its reply.
 type Latency struct {
 	P50, P99, P999, Max time.Duration
 }
 
 // Driver opens sessions.
 type Driver interface {
-	// Name is what --driver and the report call it.
+	// Name returns the driver's name for --driver and the report.
 	Name() string
-	// Open connects. The session must be closed.
+	// Open connects to the job's servers. The caller must close the session.
 	Open(ctx context.Context, job Job) (Session, error)
 }
 
@@ -74,10 +73,10 @@ type Session interface {
 }
 
 const (
-	// highestLatency is where the histogram is cut off; a server that takes
-	// longer is stalled and fails the round long before.
+	// highestLatency is the upper bound of the histogram. A slower server counts as stalled and fails the round much
+	// earlier.
 	highestLatency = 2 * time.Minute
-	// significantDigits gives percentiles to 0.1 %.
+	// significantDigits makes percentiles accurate to 0.1%.
 	significantDigits = 3
 )
 
@@ -106,7 +105,7 @@ func newQuota(l Limit, now time.Time) *quota {
 	return q
 }
 
-// take asks for n more requests. It gives all or none.
+// reserve claims n more requests, all or none, and reports whether it succeeded.
 func (q *quota) reserve(n int, now time.Time) bool {
 	if q.deadline.IsZero() {
 		return q.remaining.Add(-int64(n)) > -int64(n)
@@ -114,8 +113,8 @@ func (q *quota) reserve(n int, now time.Time) bool {
 	return now.Before(q.deadline)
 }
 
-// stallTimeout is far above any pause a live server makes under load.
+// stallTimeout is far longer than any pause of a healthy server under load.
 const stallTimeout = 30 * time.Second
 
-// errQuiet says that nothing came for stallTimeout.
-var errStalled = fmt.Errorf("not a byte for %v with requests outstanding: look at the server, or lower --clients or --pipelines", stallTimeout)
+// errStalled reports that no data arrived for stallTimeout.
+var errStalled = fmt.Errorf("no data received for %v with requests outstanding; check the server, or lower --clients or --pipelines", stallTimeout)

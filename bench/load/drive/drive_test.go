@@ -16,7 +16,7 @@ import (
 
 var shape = workload.Shape{Keys: 500, Collections: 10, ValueSize: 20, Seed: 1}
 
-// everyLoop runs a test with the portable loop and with the platform's own.
+// everyLoop runs a test with both the portable loop and the platform's loop.
 func everyLoop(t *testing.T, test func(t *testing.T, d Builtin)) {
 	t.Run("platform", func(t *testing.T) { test(t, Builtin{}) })
 	t.Run("goroutines", func(t *testing.T) { test(t, Builtin{loops: newGoroutineLoop}) })
@@ -87,7 +87,7 @@ func TestKeysDiffer(t *testing.T) {
 		seen[args[1]] = true
 	}
 	if len(seen) < 200 {
-		t.Fatalf("only %d different keys in 400 draws of 500", len(seen))
+		t.Fatalf("only %d distinct keys in 400 draws from 500", len(seen))
 	}
 }
 
@@ -131,9 +131,9 @@ func TestBadServersFailTheRound(t *testing.T) {
 	}{
 		"error":        {func([]string) string { return "-OOM no room\r\n" }, "OOM no room"},
 		"nested error": {func([]string) string { return "*2\r\n+OK\r\n-WRONGTYPE x\r\n" }, "WRONGTYPE"},
-		"hang up":      {func([]string) string { return resptest.HangUp }, "the server"},
+		"disconnect":   {func([]string) string { return resptest.HangUp }, "the server"},
 		"no RESP":      {func([]string) string { return "HTTP/1.1 400\r\n" }, "not a RESP2 reply"},
-		"too many":     {func([]string) string { return "+OK\r\n+OK\r\n" }, "were owed"},
+		"too many":     {func([]string) string { return "+OK\r\n+OK\r\n" }, "were expected"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			everyLoop(t, func(t *testing.T, d Builtin) {
@@ -159,8 +159,7 @@ func TestCancelStopsBlockedRound(t *testing.T) {
 	})
 }
 
-// TestPipelineBeyondTheSocketBuffers sends more at once than the kernel holds,
-// to a server that answers before it has read everything.
+// A pipeline larger than the socket buffers completes, against a server that replies before it has read everything.
 func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		server := resptest.Start(t, 0, ok)
@@ -177,7 +176,7 @@ func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 		}
 		for _, args := range server.Commands("SET") {
 			if len(args[1]) != 16 || args[2] != job.Shape.Value() {
-				t.Fatal("a request arrived damaged")
+				t.Fatal("a request was corrupted")
 			}
 		}
 	})
@@ -207,7 +206,7 @@ func TestOpenFailsWithoutServer(t *testing.T) {
 	}
 	l.Close()
 	_, err = Builtin{}.Open(context.Background(), jobFor(t, l.Addr().String(), "SET", 1, 2, 1))
-	if err == nil || !strings.Contains(err.Error(), "nothing answers at") {
+	if err == nil || !strings.Contains(err.Error(), "cannot connect to") {
 		t.Fatalf("%v", err)
 	}
 }
@@ -219,12 +218,12 @@ func TestQuotaEnforcesLimit(t *testing.T) {
 		given += 4
 	}
 	if given != 12 || q.reserve(4, time.Now()) {
-		t.Fatalf("gave %d of 10 in fours", given)
+		t.Fatalf("reserved %d requests in batches of 4 from a quota of 10", given)
 	}
 	now := time.Now()
 	q = newQuota(Limit{Duration: time.Second}, now)
 	if !q.reserve(1, now) || q.reserve(1, now.Add(time.Second)) {
-		t.Fatal("the deadline is not kept")
+		t.Fatal("the deadline was not enforced")
 	}
 }
 
@@ -240,7 +239,7 @@ func TestShareSplitsEvenly(t *testing.T) {
 				sum += got
 			}
 			if sum != n {
-				t.Fatalf("%d in %d parts add up to %d", n, parts, sum)
+				t.Fatalf("%d split into %d parts sums to %d", n, parts, sum)
 			}
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// stopPoll is how often a waiting connection looks whether the round is off.
+// stopPoll is how often a waiting connection checks whether the round has been stopped.
 const stopPoll = 100 * time.Millisecond
 
-// goroutineLoop drives each connection from a goroutine of its own. It works
-// wherever package net does, at the price of a scheduler switch a round trip.
+// goroutineLoop drives each connection from its own goroutine. It is portable, at the cost of one scheduler switch per
+// round trip.
 type goroutineLoop struct {
 	conns []net.Conn
 	pipes []*pipe
@@ -59,7 +59,7 @@ func (l *goroutineLoop) drive(c net.Conn, p *pipe, q *quota, stop *atomic.Bool, 
 	return nil
 }
 
-// await reads until the pipeline is answered or the round is off.
+// await reads until all replies to the pipeline have arrived or the round is stopped.
 func (l *goroutineLoop) await(c net.Conn, p *pipe, buf []byte, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error {
 	quietSince := time.Now()
 	for !stop.Load() {

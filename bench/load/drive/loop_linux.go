@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// epollEvents is how many ready connections one wait returns.
+	// epollEvents is the maximum number of ready connections that one wait returns.
 	epollEvents = 128
-	// epollTimeoutMillis is how often a quiet loop looks whether the round is off.
+	// epollTimeoutMillis is how often an idle loop checks whether the round has been stopped.
 	epollTimeoutMillis = 100
 )
 
@@ -23,8 +23,8 @@ func platformLoop(conns []net.Conn, pipes []*pipe) (loop, error) {
 	return newEpollLoop(conns, pipes)
 }
 
-// epollLoop drives all its connections from one goroutine. The sockets are out
-// of the Go runtime's own poller, so no byte that arrives wakes anything else.
+// epollLoop drives all its connections from one goroutine. The sockets are not registered with the Go runtime's poller,
+// so incoming data wakes no other thread.
 type epollLoop struct {
 	epoll   int
 	sockets []int
@@ -57,12 +57,12 @@ func newEpollLoop(conns []net.Conn, pipes []*pipe) (loop, error) {
 	return l, nil
 }
 
-// duplicate returns a descriptor of the same socket that the Go runtime does
-// not know. It is non-blocking, as the original is.
+// duplicate returns a duplicate of the socket's descriptor that the Go runtime does not manage. Like the original, it
+// is non-blocking.
 func duplicate(c net.Conn) (int, error) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
-		return -1, fmt.Errorf("a %T has no socket", c)
+		return -1, fmt.Errorf("%T has no socket", c)
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
@@ -114,8 +114,8 @@ func (l *epollLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrh
 	return nil
 }
 
-// event serves one ready connection. Replies come first: a server whose output
-// is full may not read, and then the rest of a pipeline cannot be sent either.
+// event handles one ready connection. It reads before it writes, because a server with a full output buffer may stop
+// reading, which would block the rest of the pipeline.
 func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hdrhistogram.Histogram) error {
 	i := l.byFD[e.Fd]
 	if e.Events&^unix.EPOLLOUT != 0 {
@@ -135,7 +135,7 @@ func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hd
 	return nil
 }
 
-// next starts the connection's next pipeline if the quota has one left.
+// next starts the connection's next pipeline if the quota allows it.
 func (l *epollLoop) next(i int, q *quota) error {
 	now := time.Now()
 	p := l.pipes[i]
@@ -147,7 +147,7 @@ func (l *epollLoop) next(i int, q *quota) error {
 	return l.write(i)
 }
 
-// write sends what the socket takes and asks to be told when it takes the rest.
+// write sends as much as the socket accepts, and registers for EPOLLOUT if data remains.
 func (l *epollLoop) write(i int) error {
 	p, fd := l.pipes[i], l.sockets[i]
 	n, err := unix.Write(fd, p.unsent)
@@ -157,14 +157,14 @@ func (l *epollLoop) write(i int) error {
 	whole := len(p.unsent) == len(p.buf)
 	p.unsent = p.unsent[max(n, 0):]
 	if len(p.unsent) == 0 && whole {
-		return nil // the usual case: nothing was armed, nothing is to be disarmed
+		return nil // the common case: EPOLLOUT was never enabled
 	}
 	wanted := uint32(unix.EPOLLIN)
 	if len(p.unsent) > 0 {
 		wanted |= unix.EPOLLOUT
 	}
 	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Events: wanted, Fd: int32(fd)}); err != nil {
-		return fmt.Errorf("arming a connection: %w", err)
+		return fmt.Errorf("updating epoll events: %w", err)
 	}
 	return nil
 }

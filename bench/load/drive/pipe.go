@@ -13,13 +13,13 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// pipe is one connection's side of the conversation, without the connection:
-// which bytes to send next, and what the received bytes mean.
+// pipe is the protocol state of one connection, without any I/O. It produces the bytes to send and interprets the bytes
+// received.
 type pipe struct {
 	template *workload.Template
 	sources  *workload.Sources // shared by the pipes of one loop
 	buf      []byte            // this connection's copy of the template
-	unsent   []byte            // the part of buf that is still to be written
+	unsent   []byte            // the part of buf that has not been written yet
 	counter  reply.Counter
 	pending  int // replies outstanding
 	sentAt   time.Time
@@ -37,9 +37,9 @@ func (p *pipe) begin(now time.Time) {
 	p.sentAt = now
 }
 
-// received takes bytes of the server, records the latency of the requests they
-// complete in h, and returns how many these are. done tells that the pipeline is
-// answered. An error reply is an error.
+// received consumes bytes from the server, records the latency of the requests that they complete in h, and returns the
+// number of those requests. done reports whether the whole pipeline has completed. An error reply is returned as an
+// error.
 func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (requests int, done bool, err error) {
 	replies, err := p.counter.Feed(b)
 	if err != nil {
@@ -49,7 +49,7 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 		return 0, false, errorWithHint(p.counter.FirstError)
 	}
 	if replies > p.pending {
-		return 0, false, fmt.Errorf("the server sent %d replies where %d were owed", replies, p.pending)
+		return 0, false, fmt.Errorf("the server sent %d replies, but only %d were expected", replies, p.pending)
 	}
 	per := p.template.Replies / p.template.Requests
 	requests = (p.template.Replies-p.pending+replies)/per - (p.template.Replies-p.pending)/per
@@ -62,23 +62,22 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 	}
 	done = p.pending == 0
 	if done && p.counter.Partial() {
-		return 0, false, errors.New("the server sent more than was asked for")
+		return 0, false, errors.New("the server sent unexpected data after the last reply")
 	}
 	return requests, done, nil
 }
 
-// refusal is an error reply as an error that says what to do about it, where
-// that is known.
+// errorWithHint converts an error reply to an error, and adds advice for known error codes.
 func errorWithHint(text string) error {
 	word, _, _ := strings.Cut(text, " ")
 	hint := map[string]string{
-		"MOVED":     ": its clients must be --slot-aware",
-		"CROSSSLOT": ": it takes several keys only with --hash-tags",
+		"MOVED":     "; this server requires --slot-aware",
+		"CROSSSLOT": "; this server requires --hash-tags for multi-key commands",
 	}[word]
-	return fmt.Errorf("the server answered %q%s", text, hint)
+	return fmt.Errorf("the server replied %q%s", text, hint)
 }
 
-// takeNulls returns the null replies since the last call.
+// resetNulls returns the number of null replies since the last call, and resets it.
 func (p *pipe) resetNulls() int64 {
 	n := p.counter.Nulls
 	p.counter.Nulls = 0

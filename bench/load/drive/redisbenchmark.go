@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// alivePoll is how often a running redis-benchmark's server is looked at:
-	// redis-benchmark itself waits for ever when its server is gone.
+	// alivePoll is how often the server is checked while redis-benchmark runs, because redis-benchmark waits forever
+	// for a dead server.
 	alivePoll = 2 * time.Second
-	// benchmarkGrace is how long a cancelled redis-benchmark has to end.
+	// benchmarkGrace is how long a cancelled redis-benchmark has to exit.
 	benchmarkGrace = 2 * time.Second
 )
 
@@ -30,23 +30,23 @@ type RedisBenchmark struct {
 	Path string
 }
 
-// Name is "redis-benchmark".
+// Name returns "redis-benchmark".
 func (RedisBenchmark) Name() string { return "redis-benchmark" }
 
-// Supports tells whether redis-benchmark can do a job: it sends single commands
-// to one address, and draws each number in them by itself.
+// Supports reports whether redis-benchmark can run a job. It can only send single commands to one address, and it draws
+// each random number independently.
 func (RedisBenchmark) Supports(job Job) bool {
 	return len(job.Workload.Request) == 1 && !job.Workload.Tagged && len(job.Endpoints) == 1 && job.Slots == nil
 }
 
-// Open finds the binary; redis-benchmark connects anew in every round.
+// Open locates the binary. It does not connect, because redis-benchmark reconnects in every round.
 func (d RedisBenchmark) Open(_ context.Context, job Job) (Session, error) {
 	path, err := exec.LookPath(d.Path)
 	if err != nil {
-		return nil, fmt.Errorf("no %s for --driver redis-benchmark: install redis-tools (apt-get install redis-tools) or use --driver builtin (%w)", d.Path, err)
+		return nil, fmt.Errorf("--driver redis-benchmark needs %s; install redis-tools (apt-get install redis-tools) or use --driver builtin (%w)", d.Path, err)
 	}
 	if !d.Supports(job) {
-		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, which takes several commands, addresses, or a hash tag: use --driver builtin", job.Workload.Name, job.addresses())
+		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, because that needs several commands, several addresses or a hash tag; use --driver builtin", job.Workload.Name, job.addresses())
 	}
 	return benchmarkSession{path: path, job: job}, nil
 }
@@ -58,11 +58,11 @@ type benchmarkSession struct {
 
 func (benchmarkSession) Close() {}
 
-// Round runs redis-benchmark once. The limit must give requests; they are
-// rounded up to whole pipelines, so that exactly as many are sent as counted.
+// Round runs redis-benchmark once. The limit must specify Requests, which is rounded up to whole pipelines so that the
+// number sent equals the number counted.
 func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, error) {
 	if limit.Requests <= 0 {
-		return Outcome{}, errors.New("redis-benchmark counts requests: give --requests")
+		return Outcome{}, errors.New("redis-benchmark needs a number of requests; set --requests")
 	}
 	p := int64(s.job.Pipeline)
 	requests := (limit.Requests + p - 1) / p * p
@@ -100,7 +100,7 @@ func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, erro
 	return out, nil
 }
 
-// watch ends a round whose server no longer takes connections.
+// monitorServer cancels the round when the server stops accepting connections.
 func monitorServer(ctx context.Context, cancel context.CancelCauseFunc, e target.Endpoint) {
 	tick := time.NewTicker(alivePoll)
 	defer tick.Stop()
@@ -115,13 +115,13 @@ func monitorServer(ctx context.Context, cancel context.CancelCauseFunc, e target
 			c.Close()
 			continue
 		}
-		cancel(fmt.Errorf("the server went away under redis-benchmark: %w", err))
+		cancel(fmt.Errorf("the server became unreachable while redis-benchmark was running: %w", err))
 		return
 	}
 }
 
-// args is the command line. Where redis-benchmark has the very test it is named,
-// else it gets the words of the command. No --csv: that output has no p99.9.
+// args returns the arguments for redis-benchmark. It selects a built-in test if there is an equivalent one, and passes
+// the command otherwise. It avoids --csv, because that output lacks p99.9.
 func (s benchmarkSession) args(requests int64) ([]string, error) {
 	host, port, err := net.SplitHostPort(s.job.Endpoints[0].Addr)
 	if err != nil {
@@ -161,25 +161,23 @@ var (
 	summaryLine = regexp.MustCompile(`^[\d.]+ +[\d.]+ +([\d.]+) +[\d.]+ +([\d.]+) +([\d.]+)$`)
 )
 
-// point is one line of redis-benchmark's percentile distribution: so many
-// requests took no longer than this.
+// point is one line of redis-benchmark's percentile distribution: count requests took at most latency.
 type point struct {
 	count   int64
 	latency time.Duration
 }
 
-// summary is what parseBenchmark has found so far.
+// summary holds what parseBenchmark has parsed so far.
 type summary struct {
 	completed      float64
 	rate           float64
-	latency        Latency // without P999, which only points tell
+	latency        Latency // without P999, which is derived from points
 	points         []point
 	inCumulative   bool // the second distribution repeats the first on a linear scale
 	foundLatencies bool
 }
 
-// parseBenchmark reads redis-benchmark's long output. Its progress lines end in
-// a carriage return only.
+// parseBenchmark parses redis-benchmark's full output, whose progress lines end in a bare carriage return.
 func parseBenchmark(text string) (Outcome, error) {
 	var s summary
 	for line := range strings.Lines(strings.ReplaceAll(text, "\r", "\n")) {
@@ -188,10 +186,10 @@ func parseBenchmark(text string) (Outcome, error) {
 		}
 	}
 	if s.rate <= 0 || s.completed <= 0 || len(s.points) == 0 || !s.foundLatencies {
-		return Outcome{}, fmt.Errorf("its output lacks the summary: %.400q", text)
+		return Outcome{}, fmt.Errorf("no summary in the output: %.400q", text)
 	}
 	if math.IsInf(s.rate, 1) {
-		return Outcome{}, errors.New("the round was shorter than the millisecond that it counts in: give more --requests")
+		return Outcome{}, errors.New("the round was shorter than redis-benchmark's 1 ms resolution; raise --requests")
 	}
 	s.latency.P999 = percentile(s.points, 0.999)
 	return Outcome{
@@ -230,7 +228,7 @@ func parseFloats(line string, texts []string, into ...*float64) error {
 	for i, text := range texts {
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			return fmt.Errorf("its line %q: %w", line, err)
+			return fmt.Errorf("parsing line %q: %w", line, err)
 		}
 		*into[i] = n
 	}
@@ -239,8 +237,8 @@ func parseFloats(line string, texts []string, into ...*float64) error {
 
 func millis(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }
 
-// atShare returns the first latency that covers a share of the requests. The
-// lines stand at fixed percentiles, so this is an upper bound within one line.
+// percentile returns the lowest listed latency that covers the given share of the requests. redis-benchmark lists fixed
+// percentiles, so the result is an upper bound.
 func percentile(points []point, share float64) time.Duration {
 	total := points[len(points)-1].count
 	for _, p := range points {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// longOutput is the shape of what redis-benchmark 7.0 prints without --csv.
+// longOutput is a sample of what redis-benchmark 7.0 prints without --csv.
 const longOutput = "SET: rps=0.0 (overall: 0.0) avg_msec=-nan (overall: -nan)\r          \r" +
 	`====== SET ======
   1000 requests completed in 0.04 seconds
@@ -48,20 +48,19 @@ func TestParseBenchmark(t *testing.T) {
 	}
 }
 
-// TestParseBenchmarkNeedsEverything cuts the output after each line: only the
-// whole of it is a result.
+// Output that is truncated after any line is rejected.
 func TestParseBenchmarkRejectsTruncatedOutput(t *testing.T) {
 	lines := strings.SplitAfter(strings.TrimSpace(longOutput), "\n")
 	for n := range lines {
 		if out, err := parseBenchmark(strings.Join(lines[:n], "")); err == nil {
-			t.Fatalf("%d lines of %d gave %+v", n, len(lines), out)
+			t.Fatalf("%d of %d lines parsed as %+v", n, len(lines), out)
 		}
 	}
 }
 
 func TestParseBenchmarkRejectsZeroDuration(t *testing.T) {
 	_, err := parseBenchmark(strings.Replace(longOutput, "25000.00 req", "inf req", 1))
-	if err == nil || !strings.Contains(err.Error(), "give more --requests") {
+	if err == nil || !strings.Contains(err.Error(), "raise --requests") {
 		t.Fatalf("%v", err)
 	}
 }
@@ -113,12 +112,11 @@ func TestBenchmarkFailuresAreReported(t *testing.T) {
 	}
 }
 
-// TestBenchmarkIsEndedWithItsServer: nothing listens at the job's address, and
-// redis-benchmark would wait for ever.
+// redis-benchmark is stopped when its server is unreachable, because it would otherwise wait forever.
 func TestBenchmarkStopsWhenServerIsUnreachable(t *testing.T) {
 	s := open(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, err := s.Round(context.Background(), Limit{Requests: 10})
-	if err == nil || !strings.Contains(err.Error(), "went away") {
+	if err == nil || !strings.Contains(err.Error(), "became unreachable") {
 		t.Fatalf("%v", err)
 	}
 }

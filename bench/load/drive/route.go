@@ -7,22 +7,21 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// routes says which client is connected where and which keys it may ask for.
+// routes decides where each client connects and which keys it uses.
 //
-// A plain client asks for any key. A slot-aware one is connected to one owner of
-// slots and draws only keys of that owner, as redis-benchmark's do: its pipelines
-// stay whole, and as owners get clients in proportion to their slots, every key
-// stays as likely as it is for plain clients.
+// A plain client uses any key. A slot-aware client connects to one primary and draws only that primary's keys, as
+// redis-benchmark does, so its pipelines are never split. Primaries get clients in proportion to their slots, so every
+// key is as likely as with plain clients.
 type routes struct {
 	endpoints []target.Endpoint
-	// owned makes the sources of the clients of each endpoint; nil: any keys.
+	// filters creates the key filter for the clients of each endpoint. It is nil if clients may use any key.
 	filters    []func(workload.Source) *slotFilter
-	space      workload.Space // which source owned wraps
-	assignment []int          // client → endpoint, repeated; nil: in turns
+	space      workload.Space // the source that the filters wrap
+	assignment []int          // maps each client to an endpoint; nil means round-robin
 }
 
-// newRoutes places the clients of a job whose requests are routed by a key, or by
-// none if it is "".
+// newRoutes assigns the clients of a job to endpoints. key is the argument that requests are routed by, or "" if any
+// primary will do.
 func newRoutes(job *Job, key string) (*routes, error) {
 	if job.Slots == nil {
 		return &routes{endpoints: job.Endpoints}, nil
@@ -32,7 +31,7 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	}
 	k, ok := workload.NewKey(key)
 	if !ok {
-		return nil, fmt.Errorf("%s: the key %q has no number", job.Workload.Name, key)
+		return nil, fmt.Errorf("%s: key %q has no placeholder", job.Workload.Name, key)
 	}
 	r := &routes{space: k.Space}
 	var weights []int
@@ -43,13 +42,13 @@ func newRoutes(job *Job, key string) (*routes, error) {
 		}
 		fallback, ok := first.first(job.Shape.SpaceSize(k.Space))
 		if !ok {
-			continue // not one of so few keys is this owner's
+			continue // there are so few keys that this primary has none
 		}
 		r.endpoints = append(r.endpoints, e)
 		weights = append(weights, job.Slots.SlotCount(node))
 		r.filters = append(r.filters, func(from workload.Source) *slotFilter {
 			o := *first
-			k, _ := workload.NewKey(key) // its buffer is not to be shared by loops
+			k, _ := workload.NewKey(key) // loops must not share the key's buffer
 			o.key, o.source, o.tries, o.fallback = k, from, maxDraws, fallback
 			return &o
 		})
@@ -58,19 +57,18 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	return r, nil
 }
 
-// owners are the endpoints of the owners of slots, in the order of Slots.Nodes.
+// primaries returns the endpoints of the primaries, in the order of Slots.Nodes.
 func (j *Job) primaries() []target.Endpoint {
 	all := make([]target.Endpoint, len(j.Slots.Nodes))
 	for i, addr := range j.Slots.Nodes {
-		all[i] = j.Endpoints[0] // its user and password
+		all[i] = j.Endpoints[0] // for the credentials
 		all[i].Addr = addr
 	}
 	return all
 }
 
-// deal gives each of n clients one of several places, in proportion to their
-// weights. Each client goes where most is missing, so that any number of clients
-// in a row is spread.
+// assignClients assigns n clients to endpoints in proportion to their weights. Each client goes to the endpoint that is
+// furthest below its share, so any run of consecutive clients is spread out too.
 func assignClients(n int, weights []int) []int {
 	total := 0
 	for _, w := range weights {
@@ -100,8 +98,8 @@ func (r *routes) route(client int) int {
 
 func (r *routes) endpoint(client int) target.Endpoint { return r.endpoints[r.route(client)] }
 
-// sources returns the sources of each endpoint's clients within one loop, all
-// drawing from the same ones.
+// sources returns, for one loop, the sources for the clients of each endpoint. All of them draw from the same
+// underlying sources.
 func (r *routes) sources(from *workload.Sources) []*workload.Sources {
 	all := make([]*workload.Sources, len(r.endpoints))
 	for i := range all {
@@ -116,27 +114,27 @@ func (r *routes) sources(from *workload.Sources) []*workload.Sources {
 }
 
 const (
-	// maxDraws ends the search for a number of an owner that has few of the
-	// likely ones. It is far above what an owner with a fair share needs.
+	// maxDraws limits the search for a key of a primary that has few of the likely keys. A primary with a fair share
+	// needs far fewer draws.
 	maxDraws = 4096
-	// endless is for sequences, where every number comes.
+	// unlimitedDraws is the limit for sequences, which eventually yield every number.
 	unlimitedDraws = 1 << 62
 )
 
-// owned draws from another source the numbers whose keys one server owns.
+// slotFilter is a Source that yields only the numbers whose keys belong to one primary.
 type slotFilter struct {
 	source   workload.Source
 	key      *workload.Key
 	slots    *target.SlotMap
 	node     int
 	tries    int
-	fallback uint64 // a number it owns
+	fallback uint64 // a number that passes the filter
 }
 
 func newSlotFilter(from workload.Source, key string, slots *target.SlotMap, node, tries int) (*slotFilter, error) {
 	k, ok := workload.NewKey(key)
 	if !ok {
-		return nil, fmt.Errorf("the key %q has no number", key)
+		return nil, fmt.Errorf("key %q has no placeholder", key)
 	}
 	return &slotFilter{source: from, key: k, slots: slots, node: node, tries: tries}, nil
 }
@@ -153,7 +151,7 @@ func (o *slotFilter) Next() uint64 {
 
 func (o *slotFilter) accepts(n uint64) bool { return o.slots.Primary(o.key.Of(n)) == o.node }
 
-// count returns how many numbers below end it owns.
+// count returns how many numbers below end pass the filter.
 func (o *slotFilter) count(end uint64) (sum uint64) {
 	for n := range end {
 		if o.accepts(n) {
@@ -163,7 +161,7 @@ func (o *slotFilter) count(end uint64) (sum uint64) {
 	return sum
 }
 
-// first returns the least number below end that it owns.
+// first returns the lowest number below end that passes the filter.
 func (o *slotFilter) first(end uint64) (uint64, bool) {
 	for n := range end {
 		if o.accepts(n) {

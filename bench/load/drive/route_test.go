@@ -14,11 +14,10 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// fakeCluster is three servers, of which any says who owns which slots. The
-// boundaries between them may be moved.
+// fakeCluster is three servers that all answer CLUSTER SLOTS. A test can move the slot boundaries between them.
 type fakeCluster struct {
 	servers []*resptest.Server
-	bounds  [2]atomic.Int64 // the first slots of the second and the third
+	bounds  [2]atomic.Int64 // the first slots of the second and third servers
 	load    func(node int, args []string) string
 }
 
@@ -68,7 +67,7 @@ func (f *fakeCluster) primary(key string) int {
 	return 2
 }
 
-// job is one with the password that makes every connection say AUTH.
+// job returns a job with a password, so that connections can be counted by their AUTH commands.
 func (f *fakeCluster) job(t *testing.T, name string, slotAware bool) Job {
 	t.Helper()
 	job := jobFor(t, f.servers[0].Addr, name, 4, 8, 2)
@@ -102,7 +101,7 @@ func TestPlainClientsAreSpreadEvenly(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := f.connections(); !slices.Equal(got, []int{3, 3, 2}) {
-		t.Fatalf("8 clients at three addresses: %v", got)
+		t.Fatalf("connections per address for 8 clients: %v", got)
 	}
 	elsewhere := 0
 	for i, server := range f.servers {
@@ -113,7 +112,7 @@ func TestPlainClientsAreSpreadEvenly(t *testing.T) {
 		}
 	}
 	if elsewhere < 200 {
-		t.Fatalf("only %d of 800 keys went to another than their owner", elsewhere)
+		t.Fatalf("only %d of 800 keys went to a node other than their primary", elsewhere)
 	}
 }
 
@@ -126,7 +125,7 @@ func TestSlotAwareClientsUseThePrimary(t *testing.T) {
 			before := f.connections()
 			s := open(t, d, job)
 			idle := func(server *resptest.Server) bool { return len(server.Commands(name)) == 0 }
-			// A client that begins late may find nothing left to do.
+			// A client that starts late may find the quota used up.
 			for round := 0; round == 0 || round < 100 && slices.ContainsFunc(f.servers, idle); round++ {
 				if _, err := s.Round(t.Context(), Limit{Requests: 800}); err != nil {
 					t.Fatal(err)
@@ -135,15 +134,15 @@ func TestSlotAwareClientsUseThePrimary(t *testing.T) {
 			after := f.connections()
 			for i, server := range f.servers {
 				if got, want := after[i]-before[i], []int{2, 4, 2}[i]; got != want {
-					t.Errorf("%s: %d clients at node %d, want %d", name, got, i, want)
+					t.Errorf("%s: %d clients on node %d, want %d", name, got, i, want)
 				}
 				all := server.Commands(name)
 				if len(all) == 0 {
-					t.Errorf("%s: nothing for node %d", name, i)
+					t.Errorf("%s: node %d received no commands", name, i)
 				}
 				for _, args := range all {
 					if f.primary(args[keyAt]) != i {
-						t.Fatalf("%s: %q at node %d", name, args[keyAt], i)
+						t.Fatalf("%s: %q was sent to node %d", name, args[keyAt], i)
 					}
 				}
 			}
@@ -161,7 +160,7 @@ func TestMultiKeyCommandsGoToAnyPrimary(t *testing.T) {
 	}
 	for i, n := range f.connections() {
 		if n -= before[i]; n < 2 || n > 3 {
-			t.Errorf("%d of 8 clients at node %d", n, i)
+			t.Errorf("%d of 8 clients on node %d", n, i)
 		}
 	}
 }
@@ -184,7 +183,7 @@ func TestTaggedRequestsGoToTheirPrimary(t *testing.T) {
 			for _, args := range server.Commands("") {
 				for _, w := range args {
 					if strings.HasPrefix(w, "{") && f.primary(w) != i {
-						t.Fatalf("%q at node %d", args, i)
+						t.Fatalf("%q was sent to node %d", args, i)
 					}
 				}
 			}
@@ -204,7 +203,7 @@ func TestSlotAwarePrefillWritesEveryKeyToItsPrimary(t *testing.T) {
 		for _, args := range server.Commands("SET") {
 			seen[args[1]] = true
 			if f.primary(args[1]) != i {
-				t.Fatalf("%q at node %d", args[1], i)
+				t.Fatalf("%q was sent to node %d", args[1], i)
 			}
 		}
 	}
@@ -213,7 +212,7 @@ func TestSlotAwarePrefillWritesEveryKeyToItsPrimary(t *testing.T) {
 	}
 }
 
-// TestOwnersOfNoKeyGetNoClients: with a single key, only its owner is asked.
+// With a single key, only its primary receives requests.
 func TestPrimariesWithoutKeysGetNoClients(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "SET", true)
@@ -224,13 +223,12 @@ func TestPrimariesWithoutKeysGetNoClients(t *testing.T) {
 	}
 	for i, server := range f.servers {
 		if n := len(server.Commands("SET")); (n > 0) != (f.primary("key:000000000000") == i) {
-			t.Errorf("%d requests at node %d", n, i)
+			t.Errorf("%d requests on node %d", n, i)
 		}
 	}
 }
 
-// TestOwnedEndsOnAnUnlikelyNode draws from a source that yields a foreign number
-// for ever.
+// A slotFilter falls back to a known key if its source only yields keys of other nodes.
 func TestSlotFilterFallsBack(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "SET", true)
@@ -242,10 +240,10 @@ func TestSlotFilterFallsBack(t *testing.T) {
 	}
 	var ok bool
 	if o.fallback, ok = o.first(1000); !ok || !o.accepts(o.fallback) {
-		t.Fatal("none of a thousand keys is the node's")
+		t.Fatal("none of a thousand keys belongs to the node")
 	}
 	if n := o.Next(); n != o.fallback {
-		t.Fatalf("drew %d", n)
+		t.Fatalf("got %d, want the fallback", n)
 	}
 }
 
@@ -257,7 +255,7 @@ func TestAssignClientsIsProportionalAtEveryStep(t *testing.T) {
 		has[p]++
 		for q, w := range weights {
 			if fair := float64(w*(i+1)) / 6; float64(has[q]) > fair+1 || float64(has[q]) < fair-1 {
-				t.Fatalf("after %d clients place %d has %d, fair are %.2f", i+1, q, has[q], fair)
+				t.Fatalf("after %d clients, endpoint %d has %d; its fair share is %.2f", i+1, q, has[q], fair)
 			}
 		}
 	}

@@ -15,38 +15,37 @@ import (
 )
 
 const (
-	// slotsEvery is how often slot-aware clients of a steady load ask who owns
-	// what. A server that forwards never tells them that they are wrong.
+	// slotRefreshInterval is how often the slot-aware clients of a steady load refresh the slot map. They have to poll,
+	// because a server that forwards commands never replies with MOVED.
 	slotRefreshInterval = 5 * time.Second
-	// maxErrorTexts is how many different errors are kept to be shown.
+	// maxErrorTexts is the number of distinct errors that are kept for the report.
 	maxErrorTexts = 8
 )
 
-// Steady is a load that goes on whatever the servers do: errors are counted, lost
-// connections are made anew at the next address, and each second is reported.
+// Steady is a load that continues through server failures. It counts errors, reconnects (trying the other addresses if
+// necessary), and reports results every second.
 type Steady struct {
-	// Jobs are what is sent. Client i does Jobs[i mod len(Jobs)], Clients,
-	// Pipeline and Endpoints are those of the first.
+	// Jobs lists what is sent. Client i runs Jobs[i mod len(Jobs)]. Clients, Pipeline and Endpoints are taken from the
+	// first job.
 	Jobs []Job
-	// Rate is how many requests are due a second, from all clients together. Each
-	// is sent when it is due, however slow others are, and its latency runs from
-	// then. 0: each client sends when it has been answered.
+	// Rate is the total number of requests scheduled per second. A request that is delayed by slow replies has its
+	// latency measured from its scheduled time. If Rate is 0, each client sends as soon as it has its replies.
 	Rate     int
 	Duration time.Duration
 }
 
-// Second is what one second of a steady load saw, or all of it.
+// Second holds the results of one second of a steady load, or of the whole load.
 type Second struct {
-	At       time.Duration // its end, since the load began
-	Requests int64         // answered, with whatever
-	Errors   int64         // requests answered with an error or lost, and failed dials
-	Misses   int64         // nulls where a key had been written
-	Unsent   int64         // of the whole load: due, but never sent for want of answers
+	At       time.Duration // end of the interval, relative to the start of the load
+	Requests int64         // requests that got any reply
+	Errors   int64         // error replies, lost requests and failed dials
+	Misses   int64         // null replies for keys that had been written
+	Unsent   int64         // in the total only: scheduled but never sent, because replies were late
 	Latency  Latency
 }
 
-// Run keeps the load up until Duration has passed or ctx is done, and calls each
-// once a second. It returns the sum, and the first different errors.
+// Run sends the load until Duration has passed or ctx is done, and calls each once per second. It returns the totals
+// and the first few distinct errors.
 func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, error) {
 	r := &steadyRun{Steady: s, second: newHistogram(), total: newHistogram()}
 	routing, err := r.newRouting(s.Jobs[0].Slots)
@@ -75,7 +74,7 @@ func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, 
 	return r.sum(), r.errorTexts, ctx.Err()
 }
 
-// connect makes all clients. A load that cannot even begin is an error.
+// connect creates and connects all clients. Unlike later failures, a failure here is an error.
 func (r *steadyRun) connect(ctx context.Context) ([]*steadyClient, error) {
 	var all []*steadyClient
 	for i := range r.Jobs[0].Clients {
@@ -92,25 +91,25 @@ func (r *steadyRun) connect(ctx context.Context) ([]*steadyClient, error) {
 	return all, nil
 }
 
-// steady is a Steady under way.
+// steadyRun holds the state of a running Steady.
 type steadyRun struct {
 	*Steady
 	begin   time.Time
 	routing atomic.Pointer[routing]
 
-	refreshMu  sync.Mutex // held while CLUSTER SLOTS is asked for
+	refreshMu  sync.Mutex // held during a CLUSTER SLOTS request
 	refreshing sync.WaitGroup
 
-	mu              sync.Mutex // guards what follows
-	current, totals Second     // counts of this second and of those before it
+	mu              sync.Mutex // guards the fields below
+	current, totals Second     // counts for the current second, and for all earlier ones
 	second, total   *hdrhistogram.Histogram
 	errorTexts      []string
 }
 
-// routing is where all clients are connected, by one answer of CLUSTER SLOTS.
+// routing holds the routes of all clients, derived from one CLUSTER SLOTS reply.
 type routing struct {
-	slots     *target.SlotMap // nil: plain clients
-	jobs      []*routes       // as Steady.Jobs
+	slots     *target.SlotMap // nil for plain clients
+	jobs      []*routes       // parallel to Steady.Jobs
 	fetchedAt time.Time
 }
 
@@ -127,8 +126,7 @@ func (r *steadyRun) newRouting(slots *target.SlotMap) (*routing, error) {
 	return created, nil
 }
 
-// refresh asks for the owners of slots, unless that was done since a moment. When
-// nobody answers, what was known stays.
+// refresh fetches the slot map, unless it was fetched after since. If no server replies, the old map stays in use.
 func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	r.refreshMu.Lock()
 	defer r.refreshMu.Unlock()
@@ -150,11 +148,11 @@ func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	}
 }
 
-// leastSecond is the least that is worth a line at the end: replies to the last requests come a
-// little after the last whole second.
+// minFinalInterval is the shortest final interval that gets its own line. It exists because the last replies arrive
+// just after the last full second.
 const minFinalInterval = 100 * time.Millisecond
 
-// report calls each once a second until the clients have ended.
+// report calls each once per second until the clients have finished.
 func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -172,14 +170,14 @@ func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan s
 			each(s)
 			if now.Sub(refreshed) >= slotRefreshInterval {
 				refreshed = now
-				// Beside the ticks, since a server may not answer.
+				// Refresh in the background, because a server may not reply.
 				r.refreshing.Go(func() { r.refresh(ctx, now) })
 			}
 		}
 	}
 }
 
-// takeSecond closes the second that runs.
+// finishSecond returns the results of the current second and starts the next one.
 func (r *steadyRun) finishSecond() Second {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,7 +202,7 @@ func (r *steadyRun) sum() Second {
 	return s
 }
 
-// answered counts the requests of one read of replies.
+// recordReplies counts the requests that one read completed.
 func (r *steadyRun) recordReplies(requests, failed, misses int64, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -212,17 +210,17 @@ func (r *steadyRun) recordReplies(requests, failed, misses int64, took time.Dura
 	r.current.Errors += failed
 	r.current.Misses += misses
 	took = max(1, min(took, highestLatency))
-	_ = r.second.RecordValues(int64(took), requests) // the bounds are the histogram's own
+	_ = r.second.RecordValues(int64(took), requests) // cannot fail, because took is within the histogram's bounds
 }
 
-// unsent counts requests that were due when the load ended.
+// recordUnsent counts requests that were scheduled but still unsent when the load ended.
 func (r *steadyRun) recordUnsent(requests int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.totals.Unsent += requests
 }
 
-// failed counts requests that were not answered and keeps what went wrong.
+// recordFailure counts failed requests and keeps the error text.
 func (r *steadyRun) recordFailure(requests int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/resptest"
 )
 
-// steadyFor is a short load on a job.
+// steadyFor returns a short steady load for the jobs.
 func steadyFor(d time.Duration, rate int, jobs ...Job) *Steady {
 	for i := range jobs {
 		jobs[i].Clients, jobs[i].Pipeline = 6, 1
@@ -33,12 +33,12 @@ func runSteady(t *testing.T, s *Steady) (Second, []Second, string) {
 		sum.Misses += s.Misses
 	}
 	if sum.Requests != total.Requests || sum.Errors != total.Errors || sum.Misses != total.Misses {
-		t.Fatalf("the seconds %+v are not the total %+v", sum, total)
+		t.Fatalf("the per-second results sum to %+v, but the total is %+v", sum, total)
 	}
 	return total, seconds, strings.Join(texts, "\n")
 }
 
-// TestSteadySendsWhatIsDue: each request is sent, or told to be unsent.
+// Every scheduled request is either sent or counted as unsent.
 func TestSteadyAccountsForEveryScheduledRequest(t *testing.T) {
 	server := resptest.Start(t, 0, ok)
 	set, incr := jobFor(t, server.Addr, "SET", 1, 6, 1), jobFor(t, server.Addr, "INCR", 1, 6, 1)
@@ -59,13 +59,12 @@ func TestSteadyUnthrottled(t *testing.T) {
 	total, _, _ := runSteady(t, steadyFor(100*time.Millisecond, 0, f.job(t, "SET", false)))
 	for i, server := range f.servers {
 		if n := len(server.Commands("SET")); n < 2 {
-			t.Errorf("%d requests at node %d of %+v", n, i, total)
+			t.Errorf("%d requests on node %d; total %+v", n, i, total)
 		}
 	}
 }
 
-// TestSteadyChargesWhatAStallKeptWaiting: the server stops answering for a while,
-// and the requests that were due meanwhile count with their waiting.
+// When the server stalls, the requests scheduled during the stall include the wait in their latency.
 func TestSteadyLatencyIncludesStall(t *testing.T) {
 	var once sync.Once
 	server := resptest.Start(t, 0, func([]string) string {
@@ -75,8 +74,8 @@ func TestSteadyLatencyIncludesStall(t *testing.T) {
 	s := steadyFor(500*time.Millisecond, 100, jobFor(t, server.Addr, "SET", 1, 1, 1))
 	s.Jobs[0].Clients = 1
 	total, _, _ := runSteady(t, s)
-	// One was due every 10 ms: of 50 in all, 30 had waited for over 100 ms when
-	// they were sent, though all but the first were answered at once then.
+	// A request is scheduled every 10 ms. About 30 of the 50 wait more than 100 ms to be sent, although all but the
+	// first then get an immediate reply.
 	if total.Latency.P50 < 100*time.Millisecond || total.Latency.Max < 400*time.Millisecond || total.Requests < 2 {
 		t.Fatalf("%+v", total)
 	}
@@ -99,12 +98,11 @@ func TestSteadyCountsErrorsAndMisses(t *testing.T) {
 		t.Fatalf("%+v", total)
 	}
 	if !strings.Contains(texts, "CLUSTERDOWN gone") || strings.Contains(texts, "\n") {
-		t.Fatalf("one error, again and again:\n%s", texts)
+		t.Fatalf("want one distinct error, got:\n%s", texts)
 	}
 }
 
-// TestSteadyMovesOnFromALostServer: what was under way there is lost and counted,
-// and its clients go on at the other addresses.
+// Requests in flight to a failing server are counted as lost, and the load continues.
 func TestSteadySurvivesLostConnections(t *testing.T) {
 	f := startCluster(t, func(node int, _ []string) string {
 		if node == 0 {
@@ -118,8 +116,7 @@ func TestSteadySurvivesLostConnections(t *testing.T) {
 	}
 }
 
-// TestSteadyFollowsMovedSlots: the first node's slots go to the second, and it
-// says so to who asks it still.
+// When the first node's slots move to the second, clients follow after a MOVED reply.
 func TestSteadyFollowsMovedSlots(t *testing.T) {
 	var f *fakeCluster
 	f = startCluster(t, func(node int, args []string) string {
@@ -137,14 +134,14 @@ func TestSteadyFollowsMovedSlots(t *testing.T) {
 		t.Fatalf("%+v %s", total, texts)
 	}
 	if n := len(f.servers[0].Commands("SET")); n > 60 {
-		t.Errorf("%d requests at the node that has no slots any more", n)
+		t.Errorf("%d requests went to the node that gave up its slots", n)
 	}
 }
 
 func TestSteadyFailsIfItCannotConnect(t *testing.T) {
 	s := steadyFor(time.Second, 0, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, _, err := s.Run(context.Background(), func(Second) {})
-	if err == nil || !strings.Contains(err.Error(), "connection 1 of 6: nothing answers at 127.0.0.1:1") {
+	if err == nil || !strings.Contains(err.Error(), "connection 1 of 6: cannot connect to 127.0.0.1:1") {
 		t.Fatalf("%v", err)
 	}
 }

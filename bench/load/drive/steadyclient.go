@@ -15,31 +15,31 @@ import (
 )
 
 const (
-	// steadyTimeout is when a client gives a pipeline up and connects anew.
+	// steadyTimeout is how long a client waits for replies before it abandons a pipeline and reconnects.
 	steadyTimeout = 10 * time.Second
-	// redialAfter is how long a client waits after a failed dial.
+	// redialDelay is how long a client waits after a failed dial.
 	redialDelay = 100 * time.Millisecond
-	// steadyBuffer is each client's for replies: there may be thousands.
+	// steadyBuffer is the size of each client's reply buffer. It is small because there may be thousands of clients.
 	steadyBuffer = 16 << 10
 )
 
-// steadyClient is one connection of a steady load, and its successors.
+// steadyClient is one client of a steady load. It reconnects as needed.
 type steadyClient struct {
 	load        *steadyRun
 	number      int
 	job         int // index into Jobs
 	template    *workload.Template
-	base        *workload.Sources // any keys
-	sources     *workload.Sources // those of the server it is connected to
-	routing     *routing          // by which it is connected
-	conn        net.Conn          // nil: not connected
+	base        *workload.Sources // yields any key
+	sources     *workload.Sources // yields the keys of the connected server
+	routing     *routing          // the routing in use
+	conn        net.Conn          // nil while disconnected
 	addr        string
-	failedDials int  // failed ones in a row
-	moved       bool // the server said that it is not the owner
+	failedDials int  // consecutive failed dials
+	moved       bool // the server replied with MOVED
 	counter     reply.Counter
 	buf, in     []byte
-	due         time.Time     // of the next pipeline
-	interval    time.Duration // between pipelines; 0: none
+	due         time.Time     // scheduled time of the next pipeline
+	interval    time.Duration // between pipelines; 0 if unthrottled
 }
 
 func (r *steadyRun) newClient(number int) *steadyClient {
@@ -58,10 +58,10 @@ func (r *steadyRun) newClient(number int) *steadyClient {
 	return c
 }
 
-// run sends pipelines until the load is over.
+// run sends pipelines until the load ends.
 func (c *steadyClient) run(ctx context.Context) {
 	end := c.load.begin.Add(c.load.Duration)
-	// The clients' turns are spread over the interval.
+	// Stagger the clients across the interval.
 	c.due = c.load.begin.Add(time.Duration(float64(c.interval) * float64(c.number) / float64(c.load.Jobs[0].Clients)))
 	defer func() {
 		c.disconnect()
@@ -80,8 +80,8 @@ func (c *steadyClient) run(ctx context.Context) {
 		if ctx.Err() != nil || !c.ensureConnected(ctx) {
 			return
 		}
-		// A request that the servers kept from being sent in time has waited since
-		// it was due; that the driver itself woke late is not theirs to answer for.
+		// If slow replies delayed this request, its latency counts from its scheduled time. A late wakeup of the driver
+		// itself is not charged to the server.
 		from := time.Now()
 		if late && c.interval > 0 {
 			from = c.due
@@ -105,8 +105,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// connected makes the connection that the routing wants, again and again. It is
-// false when the load is over.
+// ensureConnected connects to the endpoint that the routing selects, retrying until it succeeds. It returns false if
+// the load ends first.
 func (c *steadyClient) ensureConnected(ctx context.Context) bool {
 	for {
 		if routing := c.load.routing.Load(); routing != c.routing {
@@ -141,8 +141,8 @@ func (c *steadyClient) dial(ctx context.Context) error {
 	return err
 }
 
-// reroute takes a new answer of CLUSTER SLOTS: the client asks for other keys, and
-// connects anew only if its server is not its owner any more.
+// reroute applies a new slot map. The client switches to the new set of keys, and disconnects only if it has been
+// assigned to a different server.
 func (c *steadyClient) reroute(routing *routing) {
 	c.routing = routing
 	routes := routing.jobs[c.job]
@@ -153,7 +153,7 @@ func (c *steadyClient) reroute(routing *routing) {
 	}
 }
 
-// endpoint is the client's own, and after failed dials one after the other.
+// endpoint returns the client's assigned endpoint. After failed dials it cycles through the others.
 func (c *steadyClient) endpoint() target.Endpoint {
 	routes := c.routing.jobs[c.job]
 	route := routes.route(c.number / len(c.load.Jobs))
@@ -167,8 +167,8 @@ func (c *steadyClient) disconnect() {
 	}
 }
 
-// pipeline sends one and takes its replies. What goes wrong is counted, and the
-// connection, whose state is then unknown, is given up.
+// sendPipeline sends one pipeline and reads its replies. On failure it counts the lost requests and closes the
+// connection, whose state is then unknown.
 func (c *steadyClient) sendPipeline(ctx context.Context, from time.Time) {
 	began := time.Now()
 	answered, err := c.roundTrip(ctx, from)
@@ -184,7 +184,7 @@ func (c *steadyClient) sendPipeline(ctx context.Context, from time.Time) {
 	addr := c.addr
 	c.disconnect()
 	if ctx.Err() != nil {
-		return // the load was called off, and so was the request
+		return // the load was cancelled, so this is not a failure
 	}
 	c.load.recordFailure(int64(lost), fmt.Errorf("%d requests lost at %s: %w", lost, addr, err))
 	c.load.refresh(ctx, began)
@@ -209,7 +209,7 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 		got, err := c.counter.Feed(c.in[:n])
 		replies += got
 		if err == nil && replies > c.template.Replies {
-			err = errors.New("the server sent more replies than were asked for")
+			err = errors.New("the server sent more replies than expected")
 		}
 		requests := min(replies, c.template.Replies)/per - answered
 		answered += requests
@@ -221,8 +221,8 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 	return answered, nil
 }
 
-// count counts requests by what the counter has seen since the last time. The
-// errors of one transaction are one.
+// recordReplies records completed requests, with the errors and nulls that the counter has seen since the last call. It
+// counts at most one error per request, even for a transaction.
 func (c *steadyClient) recordReplies(requests int, took time.Duration) {
 	if text := c.counter.FirstError; text != "" {
 		c.load.recordFailure(0, fmt.Errorf("%s at %s: %w", c.load.Jobs[c.job].Workload.Name, c.addr, errorWithHint(text)))

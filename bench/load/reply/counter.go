@@ -7,35 +7,34 @@ import (
 )
 
 const (
-	// maxLineBytes bounds one header or simple-string line. Redis caps its own
-	// inline lines at the same 64 KiB, so a longer one is not RESP.
+	// maxLineBytes limits a header or simple-string line. Redis limits its own inline lines to the same 64 KiB.
 	maxLineBytes = 64 << 10
-	// maxOwed bounds the elements one reply may announce. It is far above any
-	// reply a load asks for and keeps the arithmetic away from overflow.
+	// maxPending limits the elements that one reply may announce. It is far above any reply to a benchmark command, and
+	// it prevents overflow.
 	maxPending = 1 << 32
-	// maxBulkBytes is Redis's own default proto-max-bulk-len.
+	// maxBulkBytes is Redis's default proto-max-bulk-len.
 	maxBulkBytes = 512 << 20
-	// maxNumberDigits holds the longest length field that maxOwed allows.
+	// maxNumberDigits is enough for the longest length that maxPending allows.
 	maxNumberDigits = 11
 )
 
-// ErrProtocol is wrapped by every error of Feed: the bytes are not RESP2.
+// ErrProtocol reports that the input is not RESP2. Every error from Feed wraps it.
 var ErrProtocol = errors.New("not a RESP2 reply")
 
-// Counter counts the replies of one connection. The zero value is ready.
+// Counter counts the replies of one connection. The zero value is ready to use.
 type Counter struct {
 	// Replies is the number of complete top-level replies seen.
 	Replies int64
-	// Errors is the number of error replies, nested ones included.
+	// Errors is the number of error replies, including nested ones.
 	Errors int64
-	// Nulls is the number of null bulks and null arrays, nested ones included.
+	// Nulls is the number of null bulk strings and null arrays, including nested ones.
 	Nulls int64
 	// FirstError is the text of the first error reply, without the dash.
 	FirstError string
 
 	pending int64  // elements missing from the current top-level reply; 0 between replies
-	skip    int64  // bytes missing from the current bulk, its CRLF included
-	line    []byte // the beginning of a line whose end has not arrived
+	skip    int64  // bytes missing from the current bulk string, including its CRLF
+	line    []byte // the start of an incomplete line
 }
 
 // Feed consumes p and returns how many top-level replies it completed.
@@ -73,20 +72,20 @@ func (c *Counter) Feed(p []byte) (int, error) {
 	return int(c.Replies - before), nil
 }
 
-// Partial tells whether a reply has begun that is not complete.
+// Partial reports whether a reply has started but is not yet complete.
 func (c *Counter) Partial() bool {
 	return c.pending > 0 || c.skip > 0 || len(c.line) > 0
 }
 
 func (c *Counter) bufferLine(p []byte) error {
 	if len(c.line)+len(p) > maxLineBytes {
-		return fmt.Errorf("%w: a line of more than %d bytes", ErrProtocol, maxLineBytes)
+		return fmt.Errorf("%w: line longer than %d bytes", ErrProtocol, maxLineBytes)
 	}
 	c.line = append(c.line, p...)
 	return nil
 }
 
-// header takes one whole line, LF included.
+// parseLine parses one complete line, including its LF.
 func (c *Counter) parseLine(line []byte) error {
 	if len(line) < 3 || line[len(line)-2] != '\r' {
 		return fmt.Errorf("%w: %q", ErrProtocol, line)
@@ -142,7 +141,7 @@ func (c *Counter) array(line, body []byte) error {
 	return nil
 }
 
-// element notes that one element of the current reply is complete.
+// finishElement records that one element of the current reply is complete.
 func (c *Counter) finishElement() {
 	c.pending--
 	if c.pending == 0 {
@@ -150,7 +149,7 @@ func (c *Counter) finishElement() {
 	}
 }
 
-// length reads a RESP length: -1 or a non-negative decimal.
+// parseLength parses a RESP length, which is -1 or a non-negative decimal.
 func parseLength(body []byte) (int64, bool) {
 	if len(body) == 2 && body[0] == '-' && body[1] == '1' {
 		return -1, true

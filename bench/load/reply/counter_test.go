@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// stream holds one reply of every shape: the wanted figures stand beside it.
+// stream holds one reply of every kind. The expected counts follow it.
 const stream = "+OK\r\n" +
 	":-12\r\n" +
 	"$5\r\nhello\r\n" +
@@ -15,7 +15,7 @@ const stream = "+OK\r\n" +
 	"*-1\r\n" +
 	"*0\r\n" +
 	"-ERR wrong\r\n" +
-	"$8\r\n*2\r\n-E\r\n\r\n" + // a bulk that looks like RESP must be skipped
+	"$8\r\n*2\r\n-E\r\n\r\n" + // a bulk string that looks like RESP must be skipped
 	"*3\r\n*2\r\n:1\r\n$2\r\nab\r\n*0\r\n*1\r\n-WRONGTYPE no\r\n" +
 	"+\r\n"
 
@@ -34,7 +34,7 @@ func check(t *testing.T, c *Counter) {
 		t.Fatalf("first error %q", c.FirstError)
 	}
 	if c.Partial() {
-		t.Fatal("something is left over")
+		t.Fatal("a partial reply remains")
 	}
 }
 
@@ -108,7 +108,7 @@ func TestBufferedLineIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Feed(chunk); !errors.Is(err, ErrProtocol) {
-		t.Fatalf("a line over the bound passed: %v", err)
+		t.Fatalf("an overlong line was accepted: %v", err)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestFeedDoesNotAllocate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}); n != 0 {
-		t.Fatalf("%v allocations a feed", n)
+		t.Fatalf("%v allocations per Feed", n)
 	}
 }
 

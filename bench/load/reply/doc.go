@@ -1,10 +1,7 @@
-// Package reply counts RESP2 replies in a byte stream without keeping them.
+// Package reply counts RESP2 replies in a byte stream without storing them.
 //
-// A load driver needs to know three things about what comes back: how many
-// replies are complete, whether any of them is an error, and how many are
-// null. A Counter answers these from the bytes alone. It keeps no tree and no
-// copy: nested arrays only raise the number of elements that are still owed
-// before the current top-level reply is whole, and a bulk string is a number
-// of bytes to skip. A stream may be cut anywhere; the Counter carries the cut
-// line or the rest of the bulk over to the next chunk.
+// A load driver only needs to know how many replies are complete, whether any is an error, and how many are null. A
+// Counter determines this without building values or copying data: a nested array increases the number of elements
+// pending in the current top-level reply, and a bulk string is a number of bytes to skip. The stream may be split
+// anywhere, because the Counter carries a partial line or bulk string over to the next chunk.
 package reply

@@ -7,23 +7,23 @@ import (
 	"strings"
 )
 
-// The chart's measures, in units of which chartWidth are as wide as the window. A bar is
-// thick enough for its figure to stand behind it in the same line.
+// Chart dimensions in SVG units. The chart is scaled so that chartWidth fills the window. A bar is tall enough for its
+// value to fit next to it.
 const (
 	chartWidth        = 960
 	chartMargin       = 16
 	chartLabelWidth   = 136
-	chartValueWidth   = 92 // room for the figure behind a bar
+	chartValueWidth   = 92 // space for the value after a bar
 	chartBarHeight    = 13
 	chartRowGap       = 10
-	chartHeaderHeight = 104 // title, legend and panel heads
-	chartLabelChars   = 12  // of a label, which may be a whole command
+	chartHeaderHeight = 104 // title, legend and panel headings
+	chartLabelChars   = 12  // maximum label length; a label may be a whole command
 )
 
-// bar is one rectangle and the figure behind it.
+// bar is a rectangle with its value label.
 type bar struct {
 	X, Y, Width, Height float64
-	Class               string // target, or which peer
+	Class               string // CSS class of the target or a peer
 	Text                string
 	TextX, TextY        float64
 }
@@ -31,21 +31,21 @@ type bar struct {
 type label struct {
 	X, Y  float64
 	Text  string
-	Class string // of a line's label, as the line's
-	End   bool   // the text ends at X
+	Class string // CSS class
+	End   bool   // right-align the text at X
 }
 
-// legend says which colour is whose.
+// legend is one entry of the color legend.
 type legend struct {
 	X     float64
 	Class string
 	Name  string
 }
 
-// line is a curve, or a rule of the grid.
+// line is a curve or a grid line.
 type line struct {
 	Class  string
-	Points string // as SVG writes them
+	Points string // in SVG syntax
 }
 
 type chart struct {
@@ -58,7 +58,7 @@ type chart struct {
 	Lines           []line
 }
 
-// panel is a column of the chart: one figure of every row.
+// panel is a column of the chart that shows one metric for every row.
 type panel struct {
 	heading string
 	value   func(Round) float64
@@ -69,12 +69,12 @@ type panel struct {
 func panels() []panel {
 	return []panel{
 		{"CPU µs per command", func(r Round) float64 { return r.CPUMicros }, formatSignificant, func(r Ratios) float64 { return r.CPU }},
-		{"requests a second", func(r Round) float64 { return r.OpsPerSecond }, formatCompact, func(r Ratios) float64 { return r.OpsPerSecond }},
-		{"99th percentile, ms", func(r Round) float64 { return r.P99Micros / 1000 }, formatSignificant, func(r Ratios) float64 { return r.P99 }},
+		{"requests per second", func(r Round) float64 { return r.OpsPerSecond }, formatCompact, func(r Ratios) float64 { return r.OpsPerSecond }},
+		{"p99 latency, ms", func(r Round) float64 { return r.P99Micros / 1000 }, formatSignificant, func(r Ratios) float64 { return r.P99 }},
 	}
 }
 
-// WriteSVG writes the chart as an SVG image that stands by itself.
+// WriteSVG writes the chart as a standalone SVG image.
 func (r *Report) WriteSVG(w io.Writer) error { return r.writeChart(w, "svg") }
 
 // WriteHTML writes the chart as a self-contained HTML page.
@@ -95,7 +95,7 @@ func (r *Report) layout() chart {
 	c := chart{Width: chartWidth, Title: "troupe bench: " + r.Target.Addr, Subtitle: r.Started.UTC().Format("2006-01-02 15:04 UTC")}
 	for i, p := range r.Peers {
 		if i == 0 {
-			c.Subtitle += ", medians; a ratio is that of the target to the peer"
+			c.Subtitle += ", medians; ratios are target / peer"
 			c.addLegend("target", strings.TrimSpace(r.Target.Name+" "+r.Target.Version))
 		}
 		c.addLegend(peerClass(i), strings.TrimSpace(p.Name+" "+p.Version))
@@ -118,11 +118,11 @@ func (r *Report) layout() chart {
 }
 
 const (
-	legendCharWidth = 7 // about the width of a letter
+	legendCharWidth = 7 // approximate width of a character
 	legendGap       = 34
 )
 
-// legend adds a name behind those that are there.
+// addLegend appends an entry to the legend.
 func (c *chart) addLegend(class, name string) {
 	x := float64(chartMargin)
 	if n := len(c.Legend); n > 0 {
@@ -166,10 +166,10 @@ func (c *chart) addPanel(p panel, rows []Row, x, width, rowHeight float64) {
 	}
 }
 
-// peerClasses are the colours there are for peers.
+// peerClasses is the number of colors available for peers.
 const peerClasses = 3
 
-// peerClass is the style of the i-th peer's bars.
+// peerClass returns the CSS class of the i-th peer's bars.
 func peerClass(i int) string { return fmt.Sprintf("peer%d", i%peerClasses) }
 
 var chartTemplate = template.Must(template.New("chart").Parse(`

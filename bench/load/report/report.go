@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// FormatVersion grows when a field of Report changes its meaning.
+// FormatVersion is incremented when a field of Report changes its meaning.
 const FormatVersion = 2
 
-// Report is a whole run.
+// Report holds the results of a whole run.
 type Report struct {
 	Format      int       `json:"format"`
 	Started     time.Time `json:"started"`
@@ -26,7 +26,7 @@ type Report struct {
 	Notes       []string  `json:"notes,omitempty"`
 }
 
-// Machine is where the load came from.
+// Machine describes the machine that generated the load.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
@@ -34,17 +34,17 @@ type Machine struct {
 	Go   string `json:"go"`
 }
 
-// Server is one side: a server, or a cluster of them.
+// Server describes one side of the comparison, which is a server or a cluster.
 type Server struct {
-	Name      string `json:"name"` // "target", or what the table calls this peer
-	Addr      string `json:"addr"` // where the load goes; several with commas
+	Name      string `json:"name"` // "target", or the peer's name in the table
+	Addr      string `json:"addr"` // comma-separated addresses that receive load
 	Version   string `json:"version"`
-	PIDs      []int  `json:"pids,omitempty"` // whose CPU and memory are summed
+	PIDs      []int  `json:"pids,omitempty"` // processes whose CPU and memory are summed
 	CPUSource string `json:"cpu_source"`     // kernel, info or none
 	SlotAware bool   `json:"slot_aware,omitempty"`
 }
 
-// Round is what one round of one side measured.
+// Round holds the measurements of one round on one side.
 type Round struct {
 	Requests     int64   `json:"requests"`
 	Seconds      float64 `json:"seconds"`
@@ -58,14 +58,14 @@ type Round struct {
 	DriverCores  float64 `json:"driver_cores,omitempty"`
 }
 
-// Side is one server in one row.
+// Side holds the results of one server in one row.
 type Side struct {
 	Rounds []Round `json:"rounds"`
-	Median Round   `json:"median"` // each field's median by itself
+	Median Round   `json:"median"` // the median of each field, computed independently
 }
 
-// Row is one workload at one pipeline. One command is one request: an MSET of
-// ten keys, or a whole transaction.
+// Row holds the results of one workload at one pipeline depth. A request counts as one command, even if it is an MSET
+// of ten keys or a whole transaction.
 type Row struct {
 	Workload string     `json:"workload"`
 	Pipeline int        `json:"pipeline"`
@@ -74,14 +74,14 @@ type Row struct {
 	Peers    []PeerSide `json:"peers,omitempty"`
 }
 
-// PeerSide is one peer in one row, and the target compared with it.
+// PeerSide holds a peer's results in one row, and the target's ratios to them.
 type PeerSide struct {
 	Name string `json:"name"`
 	Side
 	Ratios Ratios `json:"ratios"`
 }
 
-// Ratios are the target's medians divided by the peer's; 0 where either is unknown.
+// Ratios holds the target's medians divided by the peer's. A ratio is 0 if either value is unknown.
 type Ratios struct {
 	OpsPerSecond float64 `json:"ops_per_second"`
 	CPU          float64 `json:"cpu_us_per_command"`
@@ -91,7 +91,7 @@ type Ratios struct {
 	RSS          float64 `json:"rss"`
 }
 
-// Memory is one memory measurement: what Count things of a kind cost.
+// Memory is one memory measurement: the cost of Count keys or connections.
 type Memory struct {
 	Kind   string          `json:"kind"` // fill or idle
 	Count  int             `json:"count"`
@@ -99,30 +99,30 @@ type Memory struct {
 	Peers  []PeerFootprint `json:"peers,omitempty"`
 }
 
-// PeerFootprint is one peer in a memory measurement, and the target compared with it.
+// PeerFootprint holds a peer's memory measurement, and the target's ratios to it.
 type PeerFootprint struct {
 	Name string `json:"name"`
 	Footprint
 	Ratios MemoryRatios `json:"ratios"`
 }
 
-// Footprint is one side of a memory measurement.
+// Footprint holds the memory measurement of one side.
 type Footprint struct {
 	BeforeBytes float64 `json:"rss_before_bytes"`
-	AfterBytes  float64 `json:"rss_after_bytes"` // once settled
-	PeakBytes   float64 `json:"rss_peak_bytes"`  // since the server began; 0 if unknown
+	AfterBytes  float64 `json:"rss_after_bytes"` // after settling
+	PeakBytes   float64 `json:"rss_peak_bytes"`  // since the server started; 0 if unknown
 	EachBytes   float64 `json:"bytes_each"`      // (after-before)/count
-	CPUShare    float64 `json:"cpu_share"`       // of one core: while filling, or while idle
+	CPUShare    float64 `json:"cpu_share"`       // fraction of one core used during the measurement
 	MaxMicros   float64 `json:"max_us"`          // the slowest request of a fill
 }
 
-// MemoryRate are target to peer.
+// MemoryRatios holds the target's memory usage divided by the peer's.
 type MemoryRatios struct {
 	RSS  float64 `json:"rss"`
 	Each float64 `json:"bytes_each"`
 }
 
-// Add adds a peer's rounds to a row, with their medians and the ratios to them.
+// Add adds a peer's rounds to the row, and computes their medians and the target's ratios to them.
 func (r *Row) Add(peer string, rounds []Round) {
 	side := Side{Rounds: rounds, Median: medianRound(rounds)}
 	t, p := r.Target.Median, side.Median
@@ -136,17 +136,17 @@ func (r *Row) Add(peer string, rounds []Round) {
 	}})
 }
 
-// NewRow computes the medians of the target's rounds.
+// NewRow returns a row with the target's rounds and their medians.
 func NewRow(workload string, pipeline int, driver string, target []Round) Row {
 	return Row{Workload: workload, Pipeline: pipeline, Driver: driver, Target: Side{Rounds: target, Median: medianRound(target)}}
 }
 
-// NewMemory computes what each of the target's things costs.
+// NewMemory returns a measurement with the target's footprint and its cost per key or connection.
 func NewMemory(kind string, count int, target Footprint) Memory {
 	return Memory{Kind: kind, Count: count, Target: target.withUnitCost(count)}
 }
 
-// Add adds a peer's footprint and the ratios to it.
+// Add adds a peer's footprint and computes the target's ratios to it.
 func (m *Memory) Add(peer string, f Footprint) {
 	f = f.withUnitCost(m.Count)
 	m.Peers = append(m.Peers, PeerFootprint{Name: peer, Footprint: f, Ratios: MemoryRatios{
@@ -184,7 +184,7 @@ func medianRound(rounds []Round) Round {
 	}
 }
 
-// Median returns the middle value, or the mean of the middle two; 0 of none.
+// Median returns the middle value, or the mean of the middle two. It returns 0 for an empty slice.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -197,7 +197,7 @@ func Median(values []float64) float64 {
 	return (sorted[mid-1] + sorted[mid]) / 2
 }
 
-// ratio is a/b, or 0 where either was not measured.
+// ratio returns a/b, or 0 if either was not measured.
 func ratio(a, b float64) float64 {
 	if a <= 0 || b <= 0 {
 		return 0
@@ -205,7 +205,7 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// WriteJSON writes the report, indented.
+// WriteJSON writes the report as indented JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")

@@ -112,7 +112,7 @@ peer   127.0.0.1:7001, redis 7.0.15, pid 13
                              target                   peer      target / peer
 workload   P  ops/s  CPU µs  p99 ms  ops/s  CPU µs  p99 ms  ops/s   CPU   p99
 GET       16    200    20.0    2.00   50.0    5.00    2.00   4.00  4.00  1.00
-P: requests a client sends before it reads replies. Figures are medians.
+P: pipeline depth. Values are medians.
 
 memory  count    side  before MiB  after  peak  bytes each  ratio  CPU %
 fill     1000  target         1.0    2.0   3.0      1048.6      -      -
@@ -173,11 +173,11 @@ func TestTableWithoutPeerNamesCPUSource(t *testing.T) {
 		}
 	}
 	if strings.Contains(b.String(), "ratio") {
-		t.Errorf("a ratio without a peer in\n%s", b.String())
+		t.Errorf("unexpected ratio without a peer in\n%s", b.String())
 	}
 }
 
-// TestOutputFitsATerminal: with peers, long commands and long notes.
+// The table fits a terminal, even with peers, long commands and long notes.
 func TestOutputFitsATerminal(t *testing.T) {
 	r := sample()
 	r.Peers[0].Name = "troupe-46ddf5e"
@@ -211,8 +211,7 @@ func TestFormatCount(t *testing.T) {
 	}
 }
 
-// TestChartsAreWholeAndEscaped parses the SVG strictly, counts its bars, and
-// plants markup in a name.
+// The SVG is well-formed, has the expected number of bars, and escapes markup in names.
 func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 	r := sample()
 	r.Target.Addr = `<script>"&`
@@ -232,14 +231,14 @@ func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 		}
 		if e, ok := token.(xml.StartElement); ok {
 			if e.Name.Local == "script" {
-				t.Fatal("markup of a name became an element")
+				t.Fatal("markup in a name was not escaped")
 			}
 			if e.Name.Local == "rect" {
 				rects++
 			}
 		}
 	}
-	// Ground, two of the legend, and for each row three pairs.
+	// The background, two legend entries, and three pairs of bars per row.
 	if want := 3 + len(r.Rows)*3*2; rects != want {
 		t.Errorf("%d rectangles, want %d", rects, want)
 	}
@@ -255,7 +254,7 @@ func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 	}
 }
 
-// TestChartOfASteadyLoad: a curve for each percentile, and a mark for a single error.
+// The time-series chart has a curve for each percentile, and marks even a single error.
 func TestWatchChart(t *testing.T) {
 	r := &Report{Watch: &Watch{Workloads: []string{"GET"}, Seconds: []WatchSecond{
 		{At: 1, Requests: 5000, P50Micros: 100, P99Micros: 300, MaxMicros: 900},
@@ -267,8 +266,8 @@ func TestWatchChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	svg := b.String()
-	if n := strings.Count(svg, `<rect class="bad"`); n != 2 { // one is the legend's
-		t.Errorf("%d marks of errors", n)
+	if n := strings.Count(svg, `<rect class="bad"`); n != 2 { // one is in the legend
+		t.Errorf("%d error markers, want 2", n)
 	}
 	for _, want := range []string{`<polyline class="target"`, `<polyline class="peer1"`, ">1000<", ">3 s<", "latency, ms"} {
 		if !strings.Contains(svg, want) {
@@ -276,7 +275,7 @@ func TestWatchChart(t *testing.T) {
 		}
 	}
 	if strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
-		t.Errorf("a place that is no number in\n%s", svg)
+		t.Errorf("non-finite coordinate in\n%s", svg)
 	}
 }
 
@@ -287,7 +286,7 @@ func TestEmptyChartIsValid(t *testing.T) {
 	}
 }
 
-// brokenWriter takes nothing.
+// brokenWriter fails every write.
 type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }

@@ -9,14 +9,14 @@ import (
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
-// unknown stands where nothing was measured.
+// unknown is shown for a value that was not measured.
 const unknown = "-"
 
-// WriteTable writes the report as aligned text that fits a terminal: beside each peer a
-// table of its own. What does not fit is in the JSON report.
+// WriteTable writes the report as aligned text that fits a terminal, with one table per peer. Values that do not fit
+// appear only in the JSON report.
 func (r *Report) WriteTable(w io.Writer) error {
 	var b strings.Builder
-	if r.Watch != nil { // under its seconds, which have been shown
+	if r.Watch != nil { // the per-second lines have already been printed
 		b.WriteString(strings.Join(r.Watch.summaryLines(), "\n") + "\n")
 	}
 	servers := append([]Server{r.Target}, r.Peers...)
@@ -29,7 +29,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 		fmt.Fprintf(&b, "%-*s %s\n", width, s.Name, line)
 	}
 	if r.Interrupted {
-		b.WriteString("interrupted: only what was finished is shown\n")
+		b.WriteString("interrupted: only finished measurements are shown\n")
 	}
 	if len(r.Rows) > 0 && len(r.Peers) == 0 {
 		b.WriteString("\n" + align(r.targetCells()))
@@ -55,14 +55,14 @@ func (r *Report) WriteTable(w io.Writer) error {
 }
 
 const (
-	// tableWidth is that of the usual terminal.
+	// tableWidth is the width of a standard terminal.
 	tableWidth = 80
-	// nameWidth is how much of a workload's name, which may be a whole command, is shown.
+	// nameWidth is the maximum displayed length of a workload's name, which may be a whole command.
 	nameWidth = 24
 )
 
-// legendOfRows explains the heads that are no words.
-const tableLegend = "P: requests a client sends before it reads replies. Figures are medians.\n"
+// tableLegend explains the abbreviated column headings.
+const tableLegend = "P: pipeline depth. Values are medians.\n"
 
 func (s Server) line() string {
 	line := s.Addr
@@ -82,9 +82,9 @@ func (s Server) line() string {
 	}
 	switch s.CPUSource {
 	case "info":
-		line += " (CPU and memory by its own INFO: its process is not on this machine)"
+		line += " (CPU and memory from INFO, because the process is not on this machine)"
 	case "none":
-		line += " (CPU and memory unknown: give --target-pid)"
+		line += " (CPU and memory unknown; set --target-pid)"
 	}
 	return line
 }
@@ -96,7 +96,7 @@ func (r Row) name() string {
 	return r.Workload
 }
 
-// aloneCells are all figures of the target, which has no peer.
+// targetCells returns the table cells for a run without peers.
 func (r *Report) targetCells() [][]string {
 	cells := [][]string{{"workload", "P", "ops/s", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "RSS MiB"}}
 	for _, row := range r.Rows {
@@ -109,8 +109,7 @@ func (r *Report) targetCells() [][]string {
 	return cells
 }
 
-// besideTable puts the target beside a peer: three figures of each, and their ratios
-// under a head of its own.
+// comparisonTable renders the target next to one peer: three metrics for each, followed by their ratios.
 func (r *Report) comparisonTable(peer int) string {
 	columns := []string{"ops/s", "CPU µs", "p99 ms"}
 	cells := [][]string{append(append([]string{"workload", "P"}, append(columns, columns...)...), "ops/s", "CPU", "p99")}
@@ -128,7 +127,7 @@ func (r *Report) comparisonTable(peer int) string {
 	var b strings.Builder
 	at := 0
 	for i, title := range []string{r.Target.Name, name, r.Target.Name + " / " + name} {
-		end := columnEnd(head, 2+3*(i+1)) // the title ends where its last column does
+		end := columnEnd(head, 2+3*(i+1)) // right-align the title with its last column
 		title = strings.TrimSpace(title)
 		pad := max(end-at-utf8.RuneCountInString(title), 1)
 		b.WriteString(strings.Repeat(" ", pad) + title)
@@ -137,7 +136,7 @@ func (r *Report) comparisonTable(peer int) string {
 	return b.String() + "\n" + text
 }
 
-// columnEnd returns where the n-th column of a head ends, in characters.
+// columnEnd returns the character position at which the n-th column of a header ends.
 func columnEnd(head string, n int) int {
 	at := 0
 	for part := range strings.SplitSeq(head, "  ") {
@@ -178,7 +177,7 @@ func formatFixed(v float64, digits int) string {
 
 func mebibytes(bytes float64) string { return formatFixed(bytes/(1<<20), 1) }
 
-// digits writes three digits that count, and all of a larger number.
+// formatSignificant formats v with three significant digits, or as a whole number if it has more.
 func formatSignificant(v float64) string {
 	switch {
 	case v <= 0:
@@ -191,7 +190,7 @@ func formatSignificant(v float64) string {
 	return formatFixed(v, 0)
 }
 
-// short writes a number in thousands or millions, with three digits that count.
+// formatCompact formats v with three significant digits and, if needed, a k or M suffix.
 func formatCompact(v float64) string {
 	switch {
 	case v < 999.5:
@@ -202,7 +201,7 @@ func formatCompact(v float64) string {
 	return formatSignificant(v/1e6) + "M"
 }
 
-// count writes a whole number in groups of three digits.
+// formatCount formats v as a whole number with thousands separators.
 func formatCount(v float64) string {
 	if v <= 0 {
 		return unknown
@@ -214,11 +213,10 @@ func formatCount(v float64) string {
 	return s
 }
 
-// leftColumns are names, read from the left; the rest is aligned at the right,
-// as figures are.
+// leftColumns is the number of left-aligned name columns. The others hold numbers and are right-aligned.
 const leftColumns = 1
 
-// align pads cells to the width of their column, two spaces between columns.
+// align pads each cell to the width of its column, with two spaces between columns.
 func align(cells [][]string) string {
 	widths := make([]int, len(cells[0]))
 	for _, line := range cells {

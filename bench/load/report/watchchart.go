@@ -6,24 +6,23 @@ import (
 	"strings"
 )
 
-// The measures of a chart over time: latencies above, and below them what was answered
-// and what was not.
+// Dimensions of the time-series chart, which shows latency above throughput and errors.
 const (
-	watchLeft          = 64 // room for the figures of an axis
+	watchLeft          = 64 // space for the axis labels
 	watchRight         = chartWidth - 2*chartMargin
-	watchLatencyHeight = 240 // latencies
-	watchRateHeight    = 110 // requests a second
+	watchLatencyHeight = 240
+	watchRateHeight    = 110
 	watchPanelGap      = 44
-	watchFooterHeight  = 40 // seconds
-	// watchTicks is how many seconds are written below, at most.
+	watchFooterHeight  = 40 // space for the time axis
+	// watchTicks is the maximum number of labeled intervals on the time axis.
 	watchTicks = 12
-	// watchLeast is the shortest latency that is told apart, in milliseconds.
+	// watchMinLatency is the lowest latency that the chart distinguishes, in milliseconds.
 	watchMinLatency = 0.01
 )
 
-// plane turns seconds and values into places.
+// plotArea maps times and values to chart coordinates.
 type plotArea struct {
-	seconds, low, high float64 // high and low are logarithms where log is
+	seconds, low, high float64 // low and high are logarithms if log is set
 	top, height        float64
 	log                bool
 }
@@ -39,8 +38,8 @@ func (p plotArea) y(v float64) float64 {
 	return p.top + p.height*(1-(v-p.low)/(p.high-p.low))
 }
 
-// watchLayout draws latencies on a scale of powers of ten, as a moment's trouble is a
-// thousand times the usual, and errors as bars that nobody overlooks.
+// watchLayout lays out the time-series chart. Latency uses a logarithmic scale, because a spike can be a thousand times
+// the normal value. Errors are drawn as bars so that they stand out.
 func (r *Report) watchLayout() chart {
 	w := r.Watch
 	c := chart{
@@ -51,7 +50,7 @@ func (r *Report) watchLayout() chart {
 			formatCount(float64(w.Total.Requests)), w.Total.Errors, w.Total.Misses),
 	}
 	c.addLegend("target", "median")
-	c.addLegend("peer1", "99th percentile")
+	c.addLegend("peer1", "p99")
 	c.addLegend("peer0", "slowest")
 	c.addLegend("bad", "errors and misses")
 	seconds, least, slowest, most := 1.0, 1.0, 1.0, 1.0
@@ -78,16 +77,16 @@ func (r *Report) watchLayout() chart {
 	return c
 }
 
-// answers draws the requests of each second, and over them the errors and misses.
+// addThroughput draws the requests per second, overlaid with errors and misses.
 func (c *chart) addThroughput(p plotArea, seconds []WatchSecond) {
-	c.Heads = append(c.Heads, label{X: watchLeft, Y: p.top - 12, Text: "requests a second"})
+	c.Heads = append(c.Heads, label{X: watchLeft, Y: p.top - 12, Text: "requests per second"})
 	c.addGridLine(p, p.high, formatCompact(p.high))
 	c.addGridLine(p, 0, "0")
 	c.addCurve(p, seconds, "target", func(s WatchSecond) float64 { return float64(s.Requests) })
 	wide := max((watchRight-watchLeft)/max(p.seconds, 1)*0.6, 2)
 	for _, s := range seconds {
 		if bad := s.Errors + s.Misses; bad > 0 {
-			y := min(p.y(float64(bad)), p.top+p.height-3) // one error among thousands is seen too
+			y := min(p.y(float64(bad)), p.top+p.height-3) // keep a single error visible among thousands of requests
 			c.Bars = append(c.Bars, bar{X: p.x(s.At) - wide, Y: y, Width: wide, Height: p.top + p.height - y, Class: "bad"})
 		}
 	}
@@ -97,14 +96,14 @@ func (c *chart) addThroughput(p plotArea, seconds []WatchSecond) {
 	}
 }
 
-// rule draws a line across at a value, with its figure before it.
+// addGridLine draws a labeled horizontal line at a value.
 func (c *chart) addGridLine(p plotArea, v float64, text string) {
 	y := p.y(v)
 	c.Lines = append(c.Lines, line{Class: "grid", Points: fmt.Sprintf("%d,%.1f %d,%.1f", watchLeft, y, watchRight, y)})
 	c.Labels = append(c.Labels, label{X: watchLeft - 8, Y: y + 4, Text: text, Class: "soft", End: true})
 }
 
-// curve leaves out what is left of the last second, if that is little.
+// addCurve draws one metric over time. It omits the last interval if that is shorter than half a second.
 func (c *chart) addCurve(p plotArea, seconds []WatchSecond, class string, of func(WatchSecond) float64) {
 	var points strings.Builder
 	if n := len(seconds); n > 1 && seconds[n-1].At-seconds[n-2].At < 0.5 {

@@ -1,7 +1,6 @@
-// Package resptest is a RESP server for tests, in the way of net/http/httptest.
+// Package resptest provides a RESP server for tests, in the style of net/http/httptest.
 //
-// A test gives the answer to each command as a function, so it can be a server
-// that no real one would be: one that errs, lies, dawdles or hangs up. Commands
-// are counted by name, and their words can be kept, so that a test can say what
-// a driver really sent.
+// A test supplies a function that returns the reply to each command, so it can simulate a server that returns errors,
+// sends wrong replies, responds slowly or disconnects. The server records every command, so a test can verify what a
+// driver really sent.
 package resptest

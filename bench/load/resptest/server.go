@@ -11,12 +11,12 @@ import (
 	"testing"
 )
 
-// HangUp is the answer that closes the connection.
+// HangUp is the reply that makes the server close the connection.
 const HangUp = "hang up"
 
-// Server listens on a free port of the loopback until the test ends.
+// Server listens on a free loopback port until the test ends.
 type Server struct {
-	// Addr is its host:port.
+	// Addr is the server's host:port.
 	Addr string
 
 	handler  func(args []string) string
@@ -27,8 +27,8 @@ type Server struct {
 	serving  sync.WaitGroup
 }
 
-// Start serves with the given answers: whole RESP replies, "" for silence, or
-// HangUp. Answers leave in writes of at most chunk bytes; 0 sends them whole.
+// Start starts a server. The handler returns a complete RESP reply, "" for no reply, or HangUp. Replies are sent in
+// writes of at most chunk bytes, or in one write if chunk is 0.
 func Start(t *testing.T, chunk int, handler func(args []string) string) *Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -49,8 +49,8 @@ func Start(t *testing.T, chunk int, handler func(args []string) string) *Server 
 	return s
 }
 
-// Commands returns the words of every command received so far with that name,
-// in upper case, or of all commands for "".
+// Commands returns the arguments of every command received so far with the given name, ignoring case. An empty name
+// matches all commands.
 func (s *Server) Commands(name string) [][]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,8 +79,8 @@ func (s *Server) accept(l net.Listener) {
 	}
 }
 
-// serve ends at the first error: the client has gone or talks nonsense, and
-// either way the test sees it at its own end.
+// serve returns at the first error. The client has then disconnected or sent invalid data, and the test notices either
+// on its own side.
 func (s *Server) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	for {
@@ -142,7 +142,7 @@ func readLength(r *bufio.Reader, kind byte) (int, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimRight(line[1:], "\r\n"))
 	if err != nil || line[0] != kind || n < 1 && kind == '*' || n < 0 {
-		return 0, fmt.Errorf("%q is no %c line", line, kind)
+		return 0, fmt.Errorf("%q is not a valid %c line", line, kind)
 	}
 	return n, nil
 }

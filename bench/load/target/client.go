@@ -13,32 +13,32 @@ import (
 )
 
 const (
-	// dialTimeout is ample for any network that a load test makes sense on.
+	// dialTimeout is ample for any network on which a load test makes sense.
 	dialTimeout = 5 * time.Second
 	// replyTimeout covers a FLUSHALL of tens of millions of keys.
 	replyTimeout = 2 * time.Minute
-	// maxControlReplyBytes bounds a bulk on the control connection: INFO is a few KiB.
+	// maxControlReplyBytes limits a bulk string on the control connection. An INFO reply is only a few KiB.
 	maxControlReplyBytes = 16 << 20
 )
 
-// Endpoint is where a server listens and how to log in.
+// Endpoint holds the address of a server and the credentials for it.
 type Endpoint struct {
 	Addr     string // host:port
-	Username string // "" logs in as the default user
-	Password string // "" does not log in
+	Username string // "" means the default user
+	Password string // "" skips authentication
 }
 
-// ReplyError is an error reply of the server.
+// ReplyError is an error reply from the server.
 type ReplyError string
 
 func (e ReplyError) Error() string { return string(e) }
 
-// Dial connects and logs in. Its errors say what to do next.
+// Dial connects and authenticates. Its errors include advice for the user.
 func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	c, err := d.DialContext(ctx, "tcp", e.Addr)
 	if err != nil {
-		return nil, fmt.Errorf("nothing answers at %s: start a server there or name another with --host and --port, or --addrs (%w)", e.Addr, err)
+		return nil, fmt.Errorf("cannot connect to %s; start a server there, or select another with --host and --port or with --addrs (%w)", e.Addr, err)
 	}
 	if e.Password == "" {
 		return c, nil
@@ -49,12 +49,12 @@ func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 	}
 	if _, err := roundTrip(c, bufio.NewReader(c), auth); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("logging in at %s: %w; check the user name and password", e.Addr, err)
+		return nil, fmt.Errorf("authenticating to %s: %w; check the user name and password", e.Addr, err)
 	}
 	return c, nil
 }
 
-// client is a control connection: one command, one reply, rarely used.
+// controlConn is a connection for occasional commands outside the load, sent one at a time.
 type controlConn struct {
 	conn net.Conn
 	r    *bufio.Reader
@@ -73,8 +73,8 @@ func (c *controlConn) do(args ...string) (string, error) {
 	return roundTrip(c.conn, c.r, args)
 }
 
-// tree sends one command and returns its reply whole: a string for a status,
-// integer or bulk, nil for a null, and []any for an array.
+// doNested sends one command and returns its complete reply: a string for a status, integer or bulk string, nil for a
+// null, and []any for an array.
 func (c *controlConn) doNested(args ...string) (any, error) {
 	if err := send(c.conn, args); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func roundTrip(c net.Conn, r *bufio.Reader, args []string) (string, error) {
 
 func send(c net.Conn, args []string) error {
 	if err := c.SetDeadline(time.Now().Add(replyTimeout)); err != nil {
-		return fmt.Errorf("setting the deadline of %s: %w", args[0], err)
+		return fmt.Errorf("setting the deadline for %s: %w", args[0], err)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
@@ -106,11 +106,11 @@ func send(c net.Conn, args []string) error {
 	return nil
 }
 
-// received ends what send began. A ReplyError leaves the connection usable.
+// finishRequest wraps a read error and clears the deadline that send set. A ReplyError leaves the connection usable.
 func finishRequest(c net.Conn, args []string, err error) error {
 	var refused ReplyError
 	if err != nil && !errors.As(err, &refused) {
-		return fmt.Errorf("reading the reply of %s: %w", args[0], err)
+		return fmt.Errorf("reading the reply to %s: %w", args[0], err)
 	}
 	return errors.Join(err, c.SetDeadline(time.Time{}))
 }
@@ -122,15 +122,15 @@ func readReply(r *bufio.Reader) (string, error) {
 	}
 	text, ok := v.(string)
 	if !ok {
-		return "", errors.New("a null where a text was expected")
+		return "", errors.New("expected a string reply, got null")
 	}
 	return text, nil
 }
 
 const (
-	// maxReplyDepth is deeper than any reply that is asked for here.
+	// maxReplyDepth is deeper than any reply that this package requests.
 	maxReplyDepth = 8
-	// maxReplyElements bounds one array: one for each slot, at most.
+	// maxReplyElements limits the length of an array. The longest expected one has an element per slot.
 	maxReplyElements = 1 << 15
 )
 
@@ -141,7 +141,7 @@ func readValue(r *bufio.Reader, depth int) (any, error) {
 	}
 	line = strings.TrimRight(line, "\r\n")
 	if line == "" {
-		return nil, errors.New("an empty line is no RESP reply")
+		return nil, errors.New("an empty line is not a RESP reply")
 	}
 	switch line[0] {
 	case '+', ':':
@@ -164,7 +164,7 @@ func readBulk(r *bufio.Reader, line string) (any, error) {
 	}
 	n, err := strconv.Atoi(line[1:])
 	if err != nil || n < 0 || n > maxControlReplyBytes {
-		return nil, fmt.Errorf("bulk length %q", line)
+		return nil, fmt.Errorf("invalid bulk length %q", line)
 	}
 	b := make([]byte, n+2)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -179,7 +179,7 @@ func readArray(r *bufio.Reader, line string, depth int) (any, error) {
 	}
 	n, err := strconv.Atoi(line[1:])
 	if err != nil || n < 0 || n > maxReplyElements {
-		return nil, fmt.Errorf("array length %q", line)
+		return nil, fmt.Errorf("invalid array length %q", line)
 	}
 	all := make([]any, n)
 	for i := range all {

@@ -13,17 +13,16 @@ import (
 )
 
 const (
-	// clusterNodes is the size of the Redis Cluster that is started.
+	// clusterNodes is the size of the Redis Cluster that StartCluster starts.
 	clusterNodes = 3
-	// clusterStart is how long its nodes may take to know each other: a few
-	// rounds of gossip, one a second.
+	// clusterStartTimeout is how long the nodes have to discover each other, which takes a few one-second gossip
+	// rounds.
 	clusterStartTimeout = 30 * time.Second
 )
 
-// StartCluster starts a Redis Cluster of three nodes without replicas or
-// persistence on free ports of the loopback, in the way of
-// `redis-cli --cluster create`: slots are dealt, the nodes meet, and the cluster
-// is ready once every node says so.
+// StartCluster starts a three-node Redis Cluster without replicas or persistence on free loopback ports. Like
+// `redis-cli --cluster create`, it assigns the slots, introduces the nodes to each other, and waits until every node
+// reports that the cluster is ready.
 func StartCluster(ctx context.Context, name, binary string, maxClients int) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
@@ -42,7 +41,7 @@ func StartCluster(ctx context.Context, name, binary string, maxClients int) (*St
 	return s, nil
 }
 
-// form makes one cluster of the nodes.
+// formCluster joins the nodes into one cluster.
 func (s *Started) formCluster(ctx context.Context) error {
 	first := s.programs[0]
 	for i, p := range s.programs {
@@ -68,8 +67,8 @@ func (s *Started) formCluster(ctx context.Context) error {
 	return s.waitForAgreement(ctx, clusterNodes, clusterStartTimeout)
 }
 
-// agree waits until every process says that the cluster is well and that all
-// slots are owned by so many of its members.
+// waitForAgreement waits until every process reports cluster_state:ok and a slot map with the given number of
+// primaries.
 func (s *Started) waitForAgreement(ctx context.Context, primaries int, limit time.Duration) error {
 	for _, p := range s.programs {
 		err := p.await(ctx, limit, func(ctx context.Context) error {
@@ -83,11 +82,11 @@ func (s *Started) waitForAgreement(ctx context.Context, primaries int, limit tim
 				return err
 			}
 			if len(m.Nodes) != primaries {
-				return fmt.Errorf("%s knows of %d owners of slots, not of %d", p.addr, len(m.Nodes), primaries)
+				return fmt.Errorf("%s reports %d primaries, expected %d", p.addr, len(m.Nodes), primaries)
 			}
 			info, err := c.do("CLUSTER", "INFO")
 			if err == nil && !strings.Contains(info, "cluster_state:ok") {
-				err = fmt.Errorf("%s does not call its cluster well", p.addr)
+				err = fmt.Errorf("%s does not report cluster_state:ok", p.addr)
 			}
 			return err
 		})

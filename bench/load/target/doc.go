@@ -1,18 +1,13 @@
-// Package target looks at a RESP server from outside.
+// Package target starts, inspects and measures the servers that a benchmark runs against.
 //
-// A Server is one side of a comparison: an endpoint with a control connection
-// (INFO, DBSIZE, FLUSHALL) and, where its process runs on this machine, that
-// process's CPU time and memory as the kernel accounts for them. The process id
-// comes from the caller or from INFO; one that INFO names is believed only when
-// that process really holds the listening socket, since the server may sit in
-// another container or machine. A server out of reach of the kernel's books is
-// measured by what its own INFO says, and a report names the source.
+// A Server is an endpoint with a control connection (INFO, DBSIZE, FLUSHALL). If its process runs on this machine, its
+// CPU time and memory come from the kernel. The process ID comes from the caller or from INFO. An ID from INFO is
+// trusted only if that process holds the listening socket, because the server may run in another container or on
+// another machine. Otherwise the measurements come from INFO, and the report names the source.
 //
-// A Group is all servers of one side, also those that its members name but that
-// get no load themselves; what it costs is their sum. SlotMap is what they say of
-// who owns which keys.
+// A Group is all the servers on one side of a comparison, including cluster members that receive no load directly. Its
+// resource usage is their sum. A SlotMap records which primary serves each slot.
 //
-// StartPeer and StartCluster start a real redis-server and a real Redis Cluster for
-// the other side of the comparison, StartNodes a cluster of any program that is
-// told ports, and all end those very processes again.
+// StartPeer and StartCluster start a redis-server and a Redis Cluster to compare with. StartNodes starts a cluster of
+// any program that accepts its ports as arguments. Started.Stop stops exactly those processes.
 package target

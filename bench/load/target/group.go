@@ -9,24 +9,23 @@ import (
 	"time"
 )
 
-// Group is one side of a comparison: the servers that together are one store. A
-// single server is a group of one. What it costs is the sum over all processes,
-// those included that the load is not sent to directly.
+// Group is one side of a comparison: the servers that together form one store. A single server is a group of one.
+// Resource usage is summed across all processes, including those that receive no load directly.
 type Group struct {
-	// Name is what reports call the side: "target", or which peer.
+	// Name is the side's name in reports: "target" or the name of a peer.
 	Name string
-	// Endpoints are where the load goes.
+	// Endpoints lists the servers that receive the load.
 	Endpoints []Endpoint
-	// Servers are all members, those at Endpoints first. Two addresses of one
-	// process are one server.
+	// Servers lists all members, starting with those at Endpoints. Two addresses of the same process count as one
+	// server.
 	Servers []*Server
-	// Silent are members that the others name but that did not answer. What they
-	// cost is missing.
+	// Unreachable lists the members that other members named but that did not respond. Their resource usage is not
+	// counted.
 	Unreachable []string
 }
 
-// AttachGroup connects to the servers at the endpoints and to all other members
-// of the clusters they are in. A pid of 0 means to find the processes out.
+// AttachGroup connects to the servers at the endpoints and to all other members of their clusters. If pid is 0, it
+// detects the process IDs.
 func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int) (*Group, error) {
 	g := &Group{Name: name, Endpoints: endpoints}
 	var others []string
@@ -44,7 +43,7 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 		}
 	}
 	if pid != 0 {
-		return g, nil // the caller has said which process counts
+		return g, nil // the caller has chosen the process to measure
 	}
 	for _, addr := range others {
 		e := Endpoint{Addr: addr, Username: endpoints[0].Username, Password: endpoints[0].Password}
@@ -61,7 +60,7 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 	return g, ctx.Err()
 }
 
-// add takes a server in unless it is the process of another.
+// add adds a server to the group, unless the group already contains its process.
 func (g *Group) add(s *Server) {
 	same := func(o *Server) bool {
 		if s.PID != 0 && o.PID != 0 {
@@ -81,14 +80,14 @@ func (g *Group) contains(addr string) bool {
 		slices.ContainsFunc(g.Servers, func(s *Server) bool { return s.Addr == addr })
 }
 
-// Close ends the control connections.
+// Close closes the control connections.
 func (g *Group) Close() {
 	for _, s := range g.Servers {
 		s.Close()
 	}
 }
 
-// Addr is every address that the load goes to, with commas.
+// Addr returns the comma-separated addresses that receive the load.
 func (g *Group) Addr() string {
 	all := make([]string, len(g.Endpoints))
 	for i, e := range g.Endpoints {
@@ -97,7 +96,7 @@ func (g *Group) Addr() string {
 	return strings.Join(all, ",")
 }
 
-// Version is that of the servers, or all that differ.
+// Version returns the distinct versions of the servers, separated by commas.
 func (g *Group) Version() string {
 	var all []string
 	for _, s := range g.Servers {
@@ -108,7 +107,7 @@ func (g *Group) Version() string {
 	return strings.Join(all, ", ")
 }
 
-// PIDs are the processes that are known.
+// PIDs returns the known process IDs.
 func (g *Group) PIDs() []int {
 	var all []int
 	for _, s := range g.Servers {
@@ -119,7 +118,8 @@ func (g *Group) PIDs() []int {
 	return all
 }
 
-// Source is the least trusted of the servers' sources: half a sum is none.
+// Source returns the least reliable of the servers' measurement sources, because a sum is only as good as its worst
+// part.
 func (g *Group) Source() string {
 	source := SourceKernel
 	for _, s := range g.Servers {
@@ -130,12 +130,12 @@ func (g *Group) Source() string {
 	return source
 }
 
-// Slots asks the servers, until one says, which of them owns which slot.
+// Slots returns the slot map from the first endpoint that provides one.
 func (g *Group) Slots(ctx context.Context) (*SlotMap, error) {
 	return AskSlots(ctx, g.Endpoints)
 }
 
-// AskSlots asks one endpoint after another which server owns which slot.
+// AskSlots queries the endpoints in order and returns the first slot map that it gets.
 func AskSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
 	var errs []error
 	for _, e := range endpoints {
@@ -148,8 +148,8 @@ func AskSlots(ctx context.Context, endpoints []Endpoint) (*SlotMap, error) {
 	return nil, errors.Join(errs...)
 }
 
-// Keys returns how many keys each server says that there are. In a Redis Cluster
-// those are its own, at a Troupe node those of the whole cluster.
+// Keys returns the key count that each server reports. A Redis Cluster node counts its own keys, and a Troupe node
+// counts those of the whole cluster.
 func (g *Group) Keys() ([]int64, error) {
 	all := make([]int64, 0, len(g.Servers))
 	for _, s := range g.Servers {
@@ -165,10 +165,10 @@ func (g *Group) Keys() ([]int64, error) {
 	return all, nil
 }
 
-// KeysOf returns the keys among the words of a command, as the servers know it; none if
-// it has no keys.
+// KeysOf returns the keys among a command's arguments, as COMMAND GETKEYS reports them. It returns nil for a command
+// without keys.
 func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
-	c, err := g.Endpoints[0].control(ctx) // the server may have closed those that it had
+	c, err := g.Endpoints[0].control(ctx) // the server may have closed the existing control connection
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
 	return keys, err
 }
 
-// Flush deletes everything the servers hold.
+// Flush deletes all data on the servers.
 func (g *Group) Flush() error {
 	for _, s := range g.Servers {
 		if s.replica {
@@ -201,7 +201,7 @@ func (g *Group) Flush() error {
 	return nil
 }
 
-// Meter reads the CPU time of all servers. Between two readings lies CPU.
+// Meter reads the CPU time of all servers. Pass two readings to CPU to get the time used between them.
 func (g *Group) Meter() ([]Meter, error) {
 	all := make([]Meter, len(g.Servers))
 	for i, s := range g.Servers {
@@ -213,8 +213,7 @@ func (g *Group) Meter() ([]Meter, error) {
 	return all, nil
 }
 
-// CPU returns the CPU time of all servers together between two readings, or 0
-// when that of one is unknown.
+// CPU returns the total CPU time of all servers between two readings, or 0 if it is unknown for any server.
 func (g *Group) CPU(from, to []Meter) (sum time.Duration) {
 	if g.Source() == SourceNone {
 		return 0
@@ -225,8 +224,8 @@ func (g *Group) CPU(from, to []Meter) (sum time.Duration) {
 	return sum
 }
 
-// Memory returns the resident memory of all servers together, zeros when that of
-// one is unknown. The peaks need not have been at the same moment.
+// Memory returns the total resident memory of all servers, or zeros if it is unknown for any server. The summed peaks
+// need not have occurred at the same time.
 func (g *Group) Memory() (sum Memory, err error) {
 	for _, s := range g.Servers {
 		m, err := s.Memory()

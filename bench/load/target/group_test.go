@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// member is a server that tells other members and, by INFO, of itself.
+// member starts a fake server that replies to INFO and CLUSTER NODES with the given texts.
 func member(t *testing.T, info string, nodes *string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
@@ -52,8 +52,7 @@ func group(t *testing.T, endpoints []Endpoint) *Group {
 	return g
 }
 
-// TestMembersThatGetNoLoadAreCounted: the load goes to one, and the sum is over all
-// that live.
+// Resource usage is summed across all live members, even if only one receives load.
 func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	var nodes string
 	a := member(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
@@ -67,7 +66,7 @@ func TestMembersWithoutLoadAreCounted(t *testing.T) {
 		t.Fatalf("%+v", g)
 	}
 	if !slices.Equal(g.Unreachable, []string{"127.0.0.1:1"}) {
-		t.Errorf("silent: %q", g.Unreachable)
+		t.Errorf("unreachable: %q", g.Unreachable)
 	}
 	to, err := g.Meter()
 	if err != nil || g.CPU(make([]Meter, 3), to).Seconds() != 21 {
@@ -84,7 +83,7 @@ func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	}
 }
 
-// TestUnknownPartMakesTheSumUnknown: half a cluster's CPU time is none.
+// If one server's usage is unknown, so is the group's.
 func TestUnknownPartMakesTheSumUnknown(t *testing.T) {
 	var nodes string
 	a := member(t, "run_id:a\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
@@ -99,8 +98,8 @@ func TestUnknownPartMakesTheSumUnknown(t *testing.T) {
 	}
 }
 
-// TestTwoAddressesOfOneProcessAreCountedOnce by the process where it is known, and
-// by the run's id where it is not.
+// Two addresses of one process count as one server. They are matched by process ID if it is known, and by run_id
+// otherwise.
 func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 	var nodes string
 	a := member(t, "run_id:same\r\n", &nodes)
@@ -109,7 +108,7 @@ func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 		t.Fatalf("%+v", g)
 	}
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
-		t.Skip("this system keeps no /proc")
+		t.Skip("this system has no /proc")
 	}
 	info := "process_id:" + strconv.Itoa(os.Getpid()) + "\r\n"
 	c := member(t, "run_id:c\r\n"+info, &nodes)
@@ -134,16 +133,16 @@ func TestParseSlots(t *testing.T) {
 		t.Fatalf("%d and %d slots", m.SlotCount(0), m.SlotCount(1))
 	}
 	if m.Primary([]byte("123456789")) != 1 { // slot 12739
-		t.Fatal("a key is at the wrong node")
+		t.Fatal("the key maps to the wrong node")
 	}
 	for want, bad := range map[string]any{
-		"nobody owns slot 100":                      []any{reply[0]},
-		"no list":                                   "OK",
-		"no range with an owner":                    []any{[]any{"0", "1"}},
-		"5 to 4 is no range":                        []any{[]any{"5", "4", node("a", "1")}},
-		"0 to 16384 is no range":                    []any{[]any{"0", "16384", node("a", "1")}},
-		"x to 1 is no range":                        []any{[]any{"x", "1", node("a", "1")}},
-		"<nil> is no owner":                         []any{[]any{"0", "1", nil}},
+		"slot 100 is not assigned":                  []any{reply[0]},
+		"not a list":                                "OK",
+		"not a slot range with a primary":           []any{[]any{"0", "1"}},
+		"5 to 4 is not a valid slot range":          []any{[]any{"5", "4", node("a", "1")}},
+		"0 to 16384 is not a valid slot range":      []any{[]any{"0", "16384", node("a", "1")}},
+		"x to 1 is not a valid slot range":          []any{[]any{"x", "1", node("a", "1")}},
+		"<nil> is not a node address":               []any{[]any{"0", "1", nil}},
 		"has no port":                               []any{[]any{"0", "1", []any{"a", nil}}},
 		"address \"asked\": address asked: missing": []any{[]any{"0", "1", node(nil, "1")}},
 	} {
@@ -161,13 +160,12 @@ func TestControlRepliesAreBounded(t *testing.T) {
 	for _, bad := range []string{"*99999\r\n", "*-2\r\n", "$-2\r\n", strings.Repeat("*1\r\n", 20) + ":1\r\n", "%1\r\n"} {
 		s := resptest.Start(t, 0, func([]string) string { return bad })
 		if _, err := (Endpoint{Addr: s.Addr}).Slots(context.Background()); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }
 
-// TestClusterIsFormedMeasuredAndEnds also looks at what a Redis Cluster says that
-// others are to say like it.
+// StartCluster forms a real Redis Cluster whose slots and members can be discovered, and Stop removes it.
 func TestClusterLifecycle(t *testing.T) {
 	requireRedis(t)
 	ctx := context.Background()
@@ -189,7 +187,7 @@ func TestClusterLifecycle(t *testing.T) {
 	}
 	one := group(t, c.Endpoints[:1])
 	if len(one.Servers) != 3 || len(one.Unreachable) > 0 {
-		t.Errorf("one node makes %d known, and %q", len(one.Servers), one.Unreachable)
+		t.Errorf("discovered %d servers from one node; unreachable: %q", len(one.Servers), one.Unreachable)
 	}
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
@@ -197,10 +195,10 @@ func TestClusterLifecycle(t *testing.T) {
 	for _, p := range c.programs {
 		if conn, err := net.Dial("tcp", p.addr); err == nil {
 			conn.Close()
-			t.Errorf("%s still answers", p.addr)
+			t.Errorf("%s still accepts connections", p.addr)
 		}
 		if _, err := os.Stat(p.dir); err == nil {
-			t.Errorf("%s is left", p.dir)
+			t.Errorf("%s was not removed", p.dir)
 		}
 	}
 }

@@ -8,22 +8,21 @@ import (
 	"time"
 )
 
-// Launch is how each node of a cluster under test is started.
+// Launch describes how to start each node of a cluster under test.
 type Launch struct {
-	// Program is the file to run.
+	// Program is the executable to run.
 	Program string
-	// Args are its arguments, in which {port}, {gossip-port}, {actor-port},
-	// {peer-port} and {dir} stand for what the node is given, {join} for the
-	// gossip addresses of all nodes with commas, and {nodes} for their number.
+	// Args holds its arguments. The placeholders {port}, {gossip-port}, {actor-port}, {peer-port} and {dir} expand to
+	// the node's own values, {join} to the comma-separated gossip addresses of all nodes, and {nodes} to the number of
+	// nodes.
 	Args []string
 }
 
-// nodesStart is how long the nodes may take to find each other and to share the
-// shards, for each of them.
+// nodeStartTimeout is the time allowed, per node, for the nodes to find each other and distribute the shards.
 const nodeStartTimeout = 30 * time.Second
 
-// StartNodes starts a cluster of n nodes on free ports of the loopback and
-// attaches to it once each of them owns slots and every one knows.
+// StartNodes starts a cluster of n nodes on free loopback ports. It attaches to the cluster once every node serves
+// slots and all nodes agree on the slot map.
 func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, error) {
 	const portsEach = 4
 	ports, err := freePorts(portsEach * n)
@@ -54,12 +53,12 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 	return s, nil
 }
 
-// quiet is how long no slot may have changed its owner for all to be where they stay: of
-// shards that are empty many move in a second.
+// slotStablePeriod is how long the slot map must stay unchanged to count as final. Empty shards move at a rate of many
+// per second.
 const slotStablePeriod = 2 * time.Second
 
-// settle waits until all nodes have said for a while that each slot has the same owner.
-// Else clients that asked for the owners would soon be wrong about them.
+// waitForStableSlots waits until all nodes have reported the same slot map for slotStablePeriod. Otherwise slot-aware
+// clients would start with a map that is about to become stale.
 func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) error {
 	var last *SlotMap
 	var since time.Time
@@ -80,7 +79,7 @@ func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) e
 	})
 }
 
-// launch starts the next node. It may serve nobody before the others are there.
+// launch starts the next node. It does not wait, because a node may not serve clients until the others are up.
 func (s *Started) launch(l Launch, ports, join []string) error {
 	dir, err := makeTempDir()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// asNode turns this test program into a node of a made-up cluster.
+// asNode is the argument that makes the test binary act as a node of a fake cluster.
 const asNode = "-as-node"
 
 func TestMain(m *testing.M) {
@@ -28,9 +28,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// node answers as a member of a cluster of those that have written their port into
-// the directory beside its own; it is given that place, its port and its own
-// directory, and keeps the rest for the test to see.
+// node runs a fake cluster node. Its arguments are a shared directory, its port and its own directory. It registers by
+// creating a file named after its port in the shared directory, and writes its remaining arguments there for the test
+// to inspect.
 func node(args []string) error {
 	sharedDir, port, dir := args[0], args[1], args[2]
 	if _, err := os.Stat(dir); err != nil {
@@ -91,10 +91,10 @@ func serveNode(c net.Conn, sharedDir string) {
 	}
 }
 
-// moveFor is how long the first member has slots that it is to give away.
+// moveFor is how long a new member has extra slots, to simulate slot migration.
 const moveFor = time.Second
 
-// dealSlots gives each member a slot, the last one all that are left.
+// assignSlots gives each member one slot, and the last member all remaining slots.
 func assignSlots(sharedDir string) string {
 	members, err := os.ReadDir(sharedDir)
 	if err != nil {
@@ -131,7 +131,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 		t.Errorf("%+v", s.Group)
 	}
 	if m, err := s.Slots(context.Background()); err != nil || m.SlotCount(0) != 1 || m.SlotCount(1) != 1 {
-		t.Errorf("the nodes are said to be ready while slots move: %v, %v", m.slotCounts, err)
+		t.Errorf("StartNodes returned while slots were still moving: %v, %v", m.slotCounts, err)
 	}
 	join := ""
 	for i, p := range s.programs {
@@ -149,7 +149,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 		}
 		own := strings.Split(join, ",")
 		if len(args) != 4 || len(own) != 3 || args[2] != join || own[i] != "127.0.0.1:"+args[0] || args[3] != "3" || strings.Contains(string(told), "{") {
-			t.Errorf("node %d was told %q", i, told)
+			t.Errorf("node %d received the arguments %q", i, told)
 		}
 	}
 	if err := s.Stop(); err != nil {
@@ -158,7 +158,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 	for _, p := range s.programs {
 		if c, err := net.Dial("tcp", p.addr); err == nil {
 			c.Close()
-			t.Errorf("%s still answers", p.addr)
+			t.Errorf("%s still accepts connections", p.addr)
 		}
 	}
 }
@@ -166,7 +166,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 func TestNodeThatDoesNotStartShowsItsOutput(t *testing.T) {
 	launch := Launch{Program: os.Args[0], Args: []string{asNode, "/no/such/place", "{port}", "{dir}"}}
 	_, err := StartNodes(context.Background(), "target", launch, 2)
-	if err == nil || !strings.Contains(err.Error(), "ended at once: open /no/such/place") {
+	if err == nil || !strings.Contains(err.Error(), "exited during startup: open /no/such/place") {
 		t.Fatalf("%v", err)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"strconv"
 )
 
-// Started is a group whose servers this process started.
+// Started is a group of servers that this process started.
 type Started struct {
 	*Group
 	programs []*program
 }
 
-// Stop ends the processes and removes their directories.
+// Stop stops the processes and removes their directories.
 func (s *Started) Stop() error {
 	if s.Group != nil {
 		s.Close()
@@ -22,7 +22,7 @@ func (s *Started) Stop() error {
 	return stopAll(s.programs)
 }
 
-// attach waits until the servers answer and attaches to them.
+// attach waits until the servers respond, and attaches to them.
 func (s *Started) attach(ctx context.Context, name string) error {
 	var endpoints []Endpoint
 	for _, p := range s.programs {
@@ -36,8 +36,8 @@ func (s *Started) attach(ctx context.Context, name string) error {
 	return err
 }
 
-// StartPeer starts binary as a redis-server without persistence on a free port
-// of the loopback, in a temporary directory of its own, and attaches to it.
+// StartPeer starts binary as a redis-server without persistence, on a free loopback port and in its own temporary
+// directory, and attaches to it.
 func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
@@ -56,12 +56,12 @@ func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Start
 func findRedis(binary string) (string, error) {
 	path, err := exec.LookPath(binary)
 	if err != nil {
-		return "", fmt.Errorf("no %s for --peer: install redis-server (apt-get install redis-server) or leave out --peer (%w)", binary, err)
+		return "", fmt.Errorf("--peer needs %s; install redis-server (apt-get install redis-server) or omit --peer (%w)", binary, err)
 	}
 	return path, nil
 }
 
-// redis starts n servers, which as members of a cluster get a second port.
+// startRedis starts n Redis servers. Cluster nodes also get a cluster bus port.
 func (s *Started) startRedis(path string, n, maxClients int, cluster bool) error {
 	ports, err := freePorts(2 * n)
 	if err != nil {

@@ -12,19 +12,18 @@ import (
 	"time"
 )
 
-// clockTick is the unit of CPU time in /proc/<pid>/stat: the kernel shows user
-// space USER_HZ = 100 on every architecture that Go runs on.
+// clockTick is the unit of CPU time in /proc/<pid>/stat. USER_HZ is 100 on every architecture that Go supports.
 const clockTick = 10 * time.Millisecond
 
-// cpuSample is a process's CPU time at one moment, from two books: threads has
-// nanoseconds for every live thread, stat has ticks but also the dead threads.
+// cpuSample is a process's CPU time from two sources. threads has nanosecond resolution but covers only live threads;
+// stat has tick resolution but includes threads that have exited.
 type cpuSample struct {
 	threads map[string]time.Duration
 	stat    time.Duration
 }
 
-// since returns the CPU time between two samples. The thread book is exact as
-// long as no thread has ended in between, else its time is missing.
+// since returns the CPU time between two samples. It uses the exact per-thread times unless a thread has exited in
+// between, because that thread's time would be missing.
 func (s cpuSample) since(before cpuSample) time.Duration {
 	var sum time.Duration
 	for id, t := range s.threads {
@@ -41,7 +40,7 @@ func (s cpuSample) since(before cpuSample) time.Duration {
 	return sum
 }
 
-// process reads the kernel's books about one process of this machine.
+// process reads the kernel's statistics for a process on this machine.
 type process struct {
 	dir string // /proc/<pid>
 }
@@ -63,7 +62,7 @@ func (p process) cpu() (cpuSample, error) {
 	for _, f := range files {
 		line, err := os.ReadFile(f)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // a thread that ended since the listing: since() sees it missing
+			continue // the thread has just exited, which cpuSample.since detects
 		}
 		if err != nil {
 			return cpuSample{}, fmt.Errorf("reading a thread's CPU time: %w", err)
@@ -75,8 +74,8 @@ func (p process) cpu() (cpuSample, error) {
 	return s, nil
 }
 
-// parseStat returns utime+stime of a /proc/<pid>/stat line. The command name in
-// parentheses may hold spaces and parentheses, so fields count from the last one.
+// parseStat returns utime+stime from a /proc/<pid>/stat line. The command name may contain spaces and parentheses, so
+// fields are counted from the last closing parenthesis.
 func parseStat(line []byte) (time.Duration, error) {
 	const utime, stime = 11, 12 // counted from the state, which follows the name
 	end := bytes.LastIndexByte(line, ')')
@@ -87,12 +86,12 @@ func parseStat(line []byte) (time.Duration, error) {
 	u, errU := strconv.ParseInt(fields[utime], 10, 64)
 	s, errS := strconv.ParseInt(fields[stime], 10, 64)
 	if err := errors.Join(errU, errS); err != nil {
-		return 0, fmt.Errorf("CPU time in /proc stat: %w", err)
+		return 0, fmt.Errorf("parsing the CPU time in /proc stat: %w", err)
 	}
 	return time.Duration(u+s) * clockTick, nil
 }
 
-// parseSchedstat returns the first field, nanoseconds on a CPU.
+// parseSchedstat returns the first field, which is the time spent on a CPU in nanoseconds.
 func parseSchedstat(line []byte) (time.Duration, bool) {
 	fields := strings.Fields(string(line))
 	if len(fields) < 1 {
@@ -104,8 +103,8 @@ func parseSchedstat(line []byte) (time.Duration, bool) {
 
 // Memory is a process's resident memory in bytes.
 type Memory struct {
-	RSS  int64 // now
-	Peak int64 // the highest since the process began; 0 if unknown
+	RSS  int64 // current value
+	Peak int64 // the highest value since the process started; 0 if unknown
 }
 
 func (p process) memory() (Memory, error) {
@@ -115,7 +114,7 @@ func (p process) memory() (Memory, error) {
 	}
 	m := Memory{RSS: statusKiB(status, "VmRSS:") << 10, Peak: statusKiB(status, "VmHWM:") << 10}
 	if m.RSS == 0 {
-		return m, fmt.Errorf("%s/status has no VmRSS: has the server ended?", p.dir)
+		return m, fmt.Errorf("%s/status has no VmRSS; the server may have exited", p.dir)
 	}
 	return m, nil
 }
@@ -135,7 +134,7 @@ func statusKiB(status []byte, name string) int64 {
 	return 0
 }
 
-// holdsPort tells whether the process has a socket that listens on the port.
+// listensOn reports whether the process has a socket that listens on the port.
 func (p process) listensOn(port string) bool {
 	want, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
@@ -145,7 +144,7 @@ func (p process) listensOn(port string) bool {
 	for _, table := range []string{"net/tcp", "net/tcp6"} {
 		text, err := os.ReadFile(filepath.Join(p.dir, table))
 		if err != nil {
-			continue // no such address family here
+			continue // this address family is not available
 		}
 		for _, inode := range listeners(string(text), want) {
 			inodes["socket:["+inode+"]"] = true
@@ -180,7 +179,7 @@ func listeners(table string, port uint64) []string {
 	return found
 }
 
-// here tells whether a host name or address is one of this machine's.
+// isLocalHost reports whether a host name or address belongs to this machine.
 func isLocalHost(host string) bool {
 	addrs, err := net.LookupHost(host)
 	if err != nil {

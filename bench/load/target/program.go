@@ -19,37 +19,36 @@ import (
 )
 
 const (
-	// programStart is how long a server with nothing to load may take to answer.
+	// programStartTimeout is how long a server with no data to load has to start responding.
 	programStartTimeout = 10 * time.Second
-	// programStop is how long it may take to end on SIGTERM with nothing to save.
-	// A node of a cluster hands its shards over first.
+	// programStopTimeout is how long a server with no data to save has to exit after SIGTERM. A cluster node hands off
+	// its shards first.
 	programStopTimeout = 20 * time.Second
-	// programPoll is how often a first answer is looked for.
+	// programPollInterval is how often a starting server is polled.
 	programPollInterval = 20 * time.Millisecond
 )
 
-// program is a server process that this one started, with a temporary directory
-// of its own.
+// program is a child server process with its own temporary directory.
 type program struct {
-	kind    string // how errors call it
-	addr    string // where it serves clients
-	busPort string // the port where the others of its cluster reach it
+	kind    string // "node" or "peer", for error messages
+	addr    string // client address
+	busPort string // Redis Cluster bus port
 	cmd     *exec.Cmd
 	dir     string
 	output  bytes.Buffer
-	exited  chan struct{} // closed once the process has ended; output is whole then
+	exited  chan struct{} // closed when the process has exited and output is complete
 }
 
-// temporary makes a directory for a program.
+// makeTempDir creates a temporary directory for a program.
 func makeTempDir() (string, error) {
 	dir, err := os.MkdirTemp("", "troupe-bench-")
 	if err != nil {
-		return "", fmt.Errorf("making a server's directory: %w", err)
+		return "", fmt.Errorf("creating a server directory: %w", err)
 	}
 	return dir, nil
 }
 
-// start starts a server that is to listen at addr. dir is removed by stop.
+// start starts a server that will listen on addr. program.stop removes dir.
 func start(kind, addr, dir, path string, args ...string) (*program, error) {
 	p := &program{kind: kind, addr: addr, dir: dir, exited: make(chan struct{})}
 	p.cmd = exec.Command(path, args...)
@@ -60,16 +59,15 @@ func start(kind, addr, dir, path string, args ...string) (*program, error) {
 	}
 	go func() {
 		defer close(p.exited)
-		// The exit status of a server that is told to end says nothing more
-		// than its output, which await reports when it ends too early.
+		// The exit status adds nothing to the output, which await reports if the server exits early.
 		_ = p.cmd.Wait()
 	}()
 	return p, nil
 }
 
-// environment is this process's own without the variables that stand for flags
-// of troupe: what a server is told stands on its command line. But that it saves no
-// keys and writes no log, older ones do not know; and the numbers of copies and shards are what people compare.
+// environment returns this process's environment without the TROUPE_ variables, so that a server is configured by its
+// command line. The replication factor and the number of shards are kept, because users vary them in comparisons.
+// Persistence is disabled with variables and not flags, because other Troupe binaries may not know the flags.
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
@@ -80,10 +78,10 @@ func environment() []string {
 	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no", "TROUPE_CLUSTER_SECRET="+clusterSecret())
 }
 
-// clusterSecret is shared by the nodes that this process starts, so that they stay apart from the user's own nodes.
+// clusterSecret is shared by the nodes that this process starts, which keeps them separate from the user's own nodes.
 var clusterSecret = sync.OnceValue(auth.Generate)
 
-// await calls ready until it succeeds, the process ends, or time is up.
+// await calls ready until it succeeds, the process exits, or the time limit passes.
 func (p *program) await(ctx context.Context, limit time.Duration, ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -94,7 +92,7 @@ func (p *program) await(ctx context.Context, limit time.Duration, ready func(con
 		}
 		select {
 		case <-p.exited:
-			return fmt.Errorf("the %s %s ended at once: %s", p.kind, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
+			return fmt.Errorf("the %s %s exited during startup: %s", p.kind, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
 		case <-ctx.Done():
 			return fmt.Errorf("the %s %s was not ready within %v: %w", p.kind, p.cmd.Path, limit, err)
 		case <-time.After(programPollInterval):
@@ -102,7 +100,7 @@ func (p *program) await(ctx context.Context, limit time.Duration, ready func(con
 	}
 }
 
-// answers is ready once the process serves connections.
+// waitForPing waits until the process responds to PING.
 func (p *program) waitForPing(ctx context.Context) error {
 	return p.await(ctx, programStartTimeout, func(ctx context.Context) error {
 		c, err := Endpoint{Addr: p.addr}.control(ctx)
@@ -115,7 +113,7 @@ func (p *program) waitForPing(ctx context.Context) error {
 	})
 }
 
-// commands sends commands of which none may be refused.
+// runCommands sends the commands in order, and fails at the first error.
 func (p *program) runCommands(ctx context.Context, all [][]string) error {
 	c, err := Endpoint{Addr: p.addr}.control(ctx)
 	if err != nil {
@@ -124,13 +122,13 @@ func (p *program) runCommands(ctx context.Context, all [][]string) error {
 	defer c.conn.Close()
 	for _, args := range all {
 		if _, err := c.do(args...); err != nil {
-			return fmt.Errorf("%s at the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.addr, err)
+			return fmt.Errorf("%s on the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.addr, err)
 		}
 	}
 	return nil
 }
 
-// stop ends the process and removes its directory.
+// stop stops the process and removes its directory.
 func (p *program) stop() error {
 	err := p.cmd.Process.Signal(syscall.SIGTERM)
 	if errors.Is(err, os.ErrProcessDone) {
@@ -139,13 +137,13 @@ func (p *program) stop() error {
 	select {
 	case <-p.exited:
 	case <-time.After(programStopTimeout):
-		err = errors.Join(fmt.Errorf("the %s did not end within %v of SIGTERM and was killed", p.kind, programStopTimeout), p.cmd.Process.Kill())
+		err = errors.Join(fmt.Errorf("the %s did not exit within %v of SIGTERM and was killed", p.kind, programStopTimeout), p.cmd.Process.Kill())
 		<-p.exited
 	}
 	return errors.Join(err, os.RemoveAll(p.dir))
 }
 
-// stopAll ends the processes, the last one first.
+// stopAll stops the processes in reverse order.
 func stopAll(programs []*program) error {
 	var errs []error
 	for i := len(programs) - 1; i >= 0; i-- {
@@ -154,7 +152,7 @@ func stopAll(programs []*program) error {
 	return errors.Join(errs...)
 }
 
-// freePorts returns so many different ports of the loopback that are free now.
+// freePorts returns n distinct loopback ports that are currently free.
 func freePorts(n int) (ports []string, err error) {
 	found, err := freeport.Find(n)
 	for _, p := range found {

@@ -11,28 +11,28 @@ import (
 	"time"
 )
 
-// Where a server's CPU time and memory are read from.
+// Sources of a server's CPU time and memory measurements.
 const (
-	SourceKernel = "kernel" // /proc of this machine
+	SourceKernel = "kernel" // /proc on this machine
 	SourceInfo   = "info"   // the server's own INFO
-	SourceNone   = "none"   // neither says anything
+	SourceNone   = "none"   // neither is available
 )
 
-// Server is a server under load and the books kept about it.
+// Server is a server under load, with the means to measure it.
 type Server struct {
 	Endpoint
-	Role    string // "target", or which peer
-	Version string // what it is, and which: redis 7.0.15
-	PID     int    // of the process on this machine; 0 when out of reach
+	Role    string // "target" or the name of a peer
+	Version string // product and version, such as "redis 7.0.15"
+	PID     int    // 0 unless the process is on this machine
 	Source  string // one of the Source constants
 
 	control *controlConn
 	proc    process
-	id      string // INFO's run_id, which is the process's own; "" if it has none
-	replica bool   // a copy of another server, which refuses writes
+	id      string // run_id from INFO, which identifies the process; may be empty
+	replica bool   // a read-only replica of another server
 }
 
-// Attach connects to the server at e. A pid of 0 means to find it out.
+// Attach connects to the server at e. If pid is 0, it detects the process ID.
 func Attach(ctx context.Context, role string, e Endpoint, pid int) (*Server, error) {
 	control, err := e.control(ctx)
 	if err != nil {
@@ -46,19 +46,19 @@ func Attach(ctx context.Context, role string, e Endpoint, pid int) (*Server, err
 	return s, nil
 }
 
-// Close ends the control connection.
+// Close closes the control connection.
 func (s *Server) Close() { s.control.conn.Close() }
 
-// troupeVersion begins the version of a node of Troupe.
+// troupeVersion is the prefix of Server.Version for a Troupe node.
 const troupeVersion = "troupe "
 
 func (s *Server) identify(pid int) error {
 	_, err := s.control.do("PING")
 	if err != nil && strings.HasPrefix(err.Error(), "NOAUTH") {
-		return fmt.Errorf("%s wants a password: give it with --pass", s.Addr)
+		return fmt.Errorf("%s requires a password; set --pass", s.Addr)
 	}
 	if err != nil {
-		return fmt.Errorf("%s does not answer PING: %w", s.Addr, err)
+		return fmt.Errorf("%s did not respond to PING: %w", s.Addr, err)
 	}
 	info, err := s.info()
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *Server) identify(pid int) error {
 func (s *Server) usePID(pid int) error {
 	p := procOf(pid)
 	if _, err := p.cpu(); err != nil {
-		return fmt.Errorf("process %d cannot be measured: %w; give the pid of the server on this machine, or leave --target-pid out", pid, err)
+		return fmt.Errorf("cannot measure process %d: %w; set --target-pid to the ID of the server on this machine, or omit it", pid, err)
 	}
 	s.PID, s.proc, s.Source = pid, p, SourceKernel
 	return nil
@@ -115,7 +115,7 @@ func (s *Server) info() (map[string]string, error) {
 	return fields, nil
 }
 
-// Keys returns how many keys the server's database 0 holds.
+// Keys returns the number of keys in the server's database 0.
 func (s *Server) Keys() (int64, error) {
 	text, err := s.control.do("DBSIZE")
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Server) Keys() (int64, error) {
 	return n, nil
 }
 
-// Flush deletes everything the server holds.
+// Flush deletes all data on the server.
 func (s *Server) Flush() error {
 	if _, err := s.control.do("FLUSHALL"); err != nil {
 		return fmt.Errorf("FLUSHALL at %s: %w", s.Addr, err)
@@ -136,7 +136,7 @@ func (s *Server) Flush() error {
 	return nil
 }
 
-// Alive makes one round trip on a connection of its own.
+// Ping sends a PING on a new connection.
 func (s *Server) Ping(ctx context.Context) error {
 	c, err := s.Endpoint.control(ctx)
 	if err != nil {
@@ -147,13 +147,13 @@ func (s *Server) Ping(ctx context.Context) error {
 	return err
 }
 
-// Meter holds a server's CPU time at one moment.
+// Meter is a reading of a server's CPU time.
 type Meter struct {
 	kernel cpuSample
 	info   time.Duration
 }
 
-// Meter reads the server's CPU time. Between two readings lies CPU.
+// Meter reads the server's CPU time. Pass two readings to CPU to get the time used between them.
 func (s *Server) Meter() (Meter, error) {
 	switch s.Source {
 	case SourceKernel:
@@ -170,8 +170,7 @@ func (s *Server) Meter() (Meter, error) {
 	return Meter{}, nil
 }
 
-// CPU returns the server's CPU time, user and system, between two readings. It
-// is 0 when the Source is SourceNone.
+// CPU returns the server's user and system CPU time between two readings. It returns 0 if Source is SourceNone.
 func (s *Server) CPU(from, to Meter) time.Duration {
 	if s.Source == SourceKernel {
 		return to.kernel.since(from.kernel)
@@ -191,7 +190,7 @@ func infoCPU(info map[string]string) (time.Duration, error) {
 	return time.Duration(total * float64(time.Second)), nil
 }
 
-// Memory returns the server's resident memory, zeros when nothing tells it.
+// Memory returns the server's resident memory, or zeros if it is unknown.
 func (s *Server) Memory() (Memory, error) {
 	if s.Source == SourceKernel {
 		return s.proc.memory()
@@ -207,8 +206,7 @@ func (s *Server) Memory() (Memory, error) {
 	return Memory{RSS: rss}, nil
 }
 
-// OwnCPU returns the CPU time that this process has used, or 0 where the
-// kernel keeps no /proc.
+// OwnCPU returns the CPU time that this process has used, or 0 on systems without /proc.
 func OwnCPU() time.Duration {
 	line, err := os.ReadFile("/proc/self/stat")
 	if err != nil {

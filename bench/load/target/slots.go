@@ -13,29 +13,29 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// SlotMap says which server owns which hash slot, as CLUSTER SLOTS told it.
+// SlotMap maps each hash slot to its primary, as reported by CLUSTER SLOTS.
 type SlotMap struct {
-	// Nodes are the addresses of the owners, in the order of their first slots.
+	// Nodes holds the addresses of the primaries, in the order of their first slots.
 	Nodes []string
 
-	primary    [slot.Count]uint16 // an index into Nodes
-	slotCounts []int              // slots of each of Nodes
+	primary    [slot.Count]uint16 // index into Nodes
+	slotCounts []int              // number of slots of each node
 }
 
-// noOwner marks a slot while a map is read.
+// unassigned marks a slot that has no primary yet, while a map is being parsed.
 const unassigned = 1<<16 - 1
 
-// Owner returns the index in Nodes of the server that owns a key.
+// Primary returns the index in Nodes of the primary for a key.
 func (m *SlotMap) Primary(key []byte) int { return int(m.primary[slot.Of(key)]) }
 
-// Owned returns how many slots a server owns.
+// SlotCount returns the number of slots that a node serves.
 func (m *SlotMap) SlotCount(node int) int { return m.slotCounts[node] }
 
 func (m *SlotMap) equal(o *SlotMap) bool {
 	return slices.Equal(m.Nodes, o.Nodes) && m.primary == o.primary
 }
 
-// Slots asks the server which server owns which slot.
+// Slots fetches the slot map from the server.
 func (e Endpoint) Slots(ctx context.Context) (*SlotMap, error) {
 	c, addr, err := e.dialClusterMode(ctx)
 	if err != nil {
@@ -46,8 +46,8 @@ func (e Endpoint) Slots(ctx context.Context) (*SlotMap, error) {
 	return c.slots(addr)
 }
 
-// atSlots connects to where the server says who owns which slot, and returns the address.
-// A node of Troupe does that at another port, which is one of its settings.
+// dialClusterMode connects to the port on which the server answers CLUSTER SLOTS, and returns that address. A Troupe
+// node uses its cluster-mode port for this, which CONFIG GET reveals.
 func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, error) {
 	c, err := e.control(ctx)
 	if err != nil {
@@ -82,12 +82,11 @@ func (c *controlConn) slots(addr string) (*SlotMap, error) {
 	return m, nil
 }
 
-// parseSlots reads [[first, last, [host, port, …], replica…]…]. A server that
-// does not know its own host leaves it empty and means the one it was asked at.
+// parseSlots parses [[first, last, [host, port, …], replica…]…]. An empty host means the host that was queried.
 func parseSlots(reply any, queriedAddr string) (*SlotMap, error) {
 	ranges, ok := reply.([]any)
 	if !ok {
-		return nil, fmt.Errorf("%.60v is no list of ranges", reply)
+		return nil, fmt.Errorf("%.60v is not a list of slot ranges", reply)
 	}
 	m := &SlotMap{}
 	for s := range m.primary {
@@ -108,7 +107,7 @@ func parseSlots(reply any, queriedAddr string) (*SlotMap, error) {
 	}
 	for s, o := range m.primary {
 		if o == unassigned {
-			return nil, fmt.Errorf("nobody owns slot %d: is the cluster whole?", s)
+			return nil, fmt.Errorf("slot %d is not assigned to any node", s)
 		}
 	}
 	return m, nil
@@ -128,16 +127,16 @@ func (m *SlotMap) nodeIndex(addr string) int {
 func parseRange(r any, queriedAddr string) (first, last int, addr string, err error) {
 	fields, ok := r.([]any)
 	if !ok || len(fields) < 3 {
-		return 0, 0, "", fmt.Errorf("%.60v is no range with an owner", r)
+		return 0, 0, "", fmt.Errorf("%.60v is not a slot range with a primary", r)
 	}
 	first, errFirst := parseInt(fields[0])
 	last, errLast := parseInt(fields[1])
 	if errFirst != nil || errLast != nil || first < 0 || last < first || last >= slot.Count {
-		return 0, 0, "", fmt.Errorf("%v to %v is no range of slots", fields[0], fields[1])
+		return 0, 0, "", fmt.Errorf("%v to %v is not a valid slot range", fields[0], fields[1])
 	}
 	primary, ok := fields[2].([]any)
 	if !ok || len(primary) < 2 {
-		return 0, 0, "", fmt.Errorf("%.60v is no owner", fields[2])
+		return 0, 0, "", fmt.Errorf("%.60v is not a node address", fields[2])
 	}
 	host, _ := primary[0].(string)
 	port, ok := primary[1].(string)
@@ -155,14 +154,13 @@ func parseRange(r any, queriedAddr string) (first, last int, addr string, err er
 func parseInt(v any) (int, error) {
 	text, ok := v.(string)
 	if !ok {
-		return 0, fmt.Errorf("%v is no number", v)
+		return 0, fmt.Errorf("%v is not a number", v)
 	}
 	return strconv.Atoi(text)
 }
 
-// members returns the addresses of the cluster that the server is in, which are
-// none when it is in no cluster or does not say. Members that the server itself
-// cannot reach are left out.
+// members returns the addresses of the members of the server's cluster, or nil if the server is not in a cluster or
+// does not list them. It omits members that the server itself cannot reach.
 func (s *Server) members() ([]string, error) {
 	text, err := s.control.do("CLUSTER", "NODES")
 	var refused ReplyError
@@ -184,7 +182,7 @@ func (s *Server) members() ([]string, error) {
 	return all, nil
 }
 
-// parseMember reads "id ip:port@busport[,hostname] flags …".
+// parseMember parses a line of CLUSTER NODES: "id ip:port@busport[,hostname] flags …".
 func parseMember(line string) (addr string, ok bool) {
 	fields := strings.Fields(line)
 	if len(fields) < 3 {
@@ -199,12 +197,12 @@ func parseMember(line string) (addr string, ok bool) {
 	addr, _, _ = strings.Cut(fields[1], "@")
 	cut := strings.LastIndexByte(addr, ':')
 	if cut <= 0 || addr[cut:] == ":0" {
-		return "", false // a server that knows no address of itself
+		return "", false // the server does not know its own address
 	}
 	return net.JoinHostPort(addr[:cut], addr[cut+1:]), true
 }
 
-// nodes is members at a port of Troupe where no Redis Cluster is to be seen.
+// troupeMembers lists the members with TROUPE STATUS, for a Troupe port that is not in cluster mode.
 func (c *controlConn) troupeMembers() (all []string, err error) {
 	text, err := c.do("TROUPE", "STATUS")
 	if err != nil {

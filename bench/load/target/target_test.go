@@ -21,12 +21,12 @@ func requireRedis(t *testing.T) {
 		return
 	}
 	if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-		t.Fatal("TROUPE_REQUIRE_REDIS=1 and there is no redis-server")
+		t.Fatal("TROUPE_REQUIRE_REDIS=1, but redis-server is not installed")
 	}
-	t.Skip("there is no redis-server to test against")
+	t.Skip("redis-server is not installed")
 }
 
-// infoServer answers INFO with the given text.
+// infoServer starts a fake server that replies to INFO with the given text.
 func infoServer(t *testing.T, info string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
@@ -83,10 +83,10 @@ func TestPeerLifecycle(t *testing.T) {
 	}
 	if c, err := net.Dial("tcp", addr); err == nil {
 		c.Close()
-		t.Error("the peer still answers")
+		t.Error("the peer still accepts connections")
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the peer's directory is left: %v", err)
+		t.Errorf("the peer's directory was not removed: %v", err)
 	}
 }
 
@@ -104,8 +104,7 @@ func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 	}
 }
 
-// TestPIDOfAnotherProcessIsNotBelieved: INFO names a process that lives but
-// does not hold the port, as a server in a container would.
+// A process ID from INFO is ignored if that process does not hold the port, as with a server in a container.
 func TestPIDOfAnotherProcessIsIgnored(t *testing.T) {
 	server := infoServer(t, "# Server\r\nredis_version:9\r\nprocess_id:1\r\nused_cpu_sys:1.5\r\nused_cpu_user:2.25\r\nused_memory_rss:4096\r\n")
 	s := attach(t, server.Addr, 0)
@@ -129,7 +128,7 @@ func TestPIDOfAnotherProcessIsIgnored(t *testing.T) {
 
 func TestOwnProcessIsFound(t *testing.T) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
-		t.Skip("this system keeps no /proc")
+		t.Skip("this system has no /proc")
 	}
 	server := infoServer(t, "process_id:"+strconv.Itoa(os.Getpid())+"\r\n")
 	if s := attach(t, server.Addr, 0); s.PID != os.Getpid() || s.Source != SourceKernel {
@@ -158,11 +157,11 @@ func TestAttachErrors(t *testing.T) {
 		pid      int
 		want     string
 	}{
-		"nobody":   {Endpoint{Addr: "127.0.0.1:1"}, 0, "nothing answers at 127.0.0.1:1"},
+		"nobody":   {Endpoint{Addr: "127.0.0.1:1"}, 0, "cannot connect to 127.0.0.1:1"},
 		"http":     {Endpoint{Addr: http.Addr}, 0, "is this a Redis server?"},
-		"empty":    {Endpoint{Addr: empty.Addr}, 0, "no RESP reply"},
+		"empty":    {Endpoint{Addr: empty.Addr}, 0, "not a RESP reply"},
 		"password": {Endpoint{Addr: locked.Addr, Username: "a", Password: "b"}, 0, "check the user name and password"},
-		"shut":     {Endpoint{Addr: shut.Addr}, 0, "wants a password: give it with --pass"},
+		"shut":     {Endpoint{Addr: shut.Addr}, 0, "requires a password; set --pass"},
 		"pid":      {Endpoint{Addr: infoServer(t, "").Addr}, 1 << 30, "--target-pid"},
 	} {
 		_, err := Attach(context.Background(), "target", c.endpoint, c.pid)
@@ -202,7 +201,7 @@ func TestParseStat(t *testing.T) {
 	}
 	for _, bad := range []string{"", "1 (x", "1 (x) S 1 2", strings.Replace(line, "71", "x", 1)} {
 		if d, err := parseStat([]byte(bad)); err == nil {
-			t.Errorf("%q gave %v", bad, d)
+			t.Errorf("%q parsed as %v", bad, d)
 		}
 	}
 }

@@ -7,19 +7,18 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 )
 
-// Custom returns the workload of one command that somebody typed, with quotes as
-// redis-cli takes them. KeyPlaceholder in it stands for the number of one of the
-// shape's keys, which are written before as for GET: key:<number>.
+// Custom returns a workload for one user-supplied command, quoted as in redis-cli. KeyPlaceholder in the command stands
+// for a random key number. The keys key:<number> are prefilled, as for GET.
 func Custom(text string, shape Shape) (Workload, error) {
 	parser, limits := resp.Parser{}, resp.DefaultLimits()
 	args, _, err := parser.Next([]byte(strings.TrimSpace(text)+"\r\n"), &limits)
 	if err != nil {
-		return Workload{}, fmt.Errorf("the command %q: %w", text, err)
+		return Workload{}, fmt.Errorf("command %q: %w", text, err)
 	}
 	if len(args) == 0 {
-		return Workload{}, fmt.Errorf("the command %q: give its name and arguments, such as 'LRANGE mylist 0 9'", text)
+		return Workload{}, fmt.Errorf("command %q: expected a name and arguments, such as 'LRANGE mylist 0 9'", text)
 	}
-	w := Workload{Name: strings.Join(strings.Fields(text), " "), Description: "a command of your own"}
+	w := Workload{Name: strings.Join(strings.Fields(text), " "), Description: "a user-supplied command"}
 	request := make([]string, len(args))
 	for i, word := range args {
 		request[i] = string(word)

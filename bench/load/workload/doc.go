@@ -1,11 +1,9 @@
-// Package workload says what a load sends: which commands, on which keys.
+// Package workload defines the commands that a benchmark sends and the keys that they use.
 //
-// A Workload is written once, as command words in which placeholders of twelve
-// characters stand for random numbers, the way redis-benchmark writes them. The
-// same words serve both drivers: redis-benchmark takes them as they are, and
-// Compile turns them into one RESP buffer for a whole pipeline together with the
-// places of the digits. Sending a request is then: overwrite those digits, write
-// the buffer. A Key says which number a request's owner in a cluster depends on.
-// Where the numbers come from is a Source: uniform, zipf, or a plain
-// sequence for prefilling.
+// A Workload is written as command arguments in which twelve-character placeholders stand for random numbers, as in
+// redis-benchmark. Both drivers use the same definition. redis-benchmark takes the arguments as they are, and Compile
+// turns them into a RESP buffer for a whole pipeline and records where the digits are. Sending a pipeline then only
+// requires overwriting the digits and writing the buffer. A Key identifies the number that determines a request's
+// primary in a cluster. The numbers come from a Source, which is uniform, Zipf-distributed, or sequential for
+// prefilling.
 package workload

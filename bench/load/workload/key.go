@@ -2,16 +2,16 @@ package workload
 
 import "strings"
 
-// Key is a key with a number in it.
+// Key is a key template that contains one number.
 type Key struct {
-	// Space is where the number comes from.
+	// Space is the space that the number is drawn from.
 	Space Space
 
 	text []byte
-	at   int // of the number's digits
+	at   int // offset of the digits
 }
 
-// NewKey reads a word with one placeholder. It is false for any other.
+// NewKey parses an argument that contains one placeholder. It returns false if there is none.
 func NewKey(word string) (*Key, bool) {
 	at := strings.Index(word, "__rand_")
 	if at < 0 {
@@ -21,7 +21,7 @@ func NewKey(word string) (*Key, bool) {
 	return &Key{Space: space, text: []byte(word), at: at}, ok
 }
 
-// Of returns the key with that number, until the next call.
+// Of returns the key with the number n. The result is valid until the next call.
 func (k *Key) Of(n uint64) []byte {
 	putDigits(k.text[k.at:k.at+DigitCount], n)
 	return k.text

@@ -1,16 +1,15 @@
 package workload
 
-// The workloads whose requests have several keys exist twice: with keys that lie
-// anywhere, and with one hash tag a request, so that all its keys lie on the one
-// server that owns the tag's slot. A Redis Cluster takes the second form only.
+// Each multi-key workload has two forms. In one, the keys are spread across all slots. In the other, the keys of a
+// request share a hash tag, so they are all on the same server. Redis Cluster accepts only the second form.
 
-// names makes the keys of a request; i tells those of one request apart.
+// keyNames generates the keys of a request. The argument i distinguishes the keys within one request.
 type keyNames struct {
 	key, account, set func(i int) string
 	counter           string
 }
 
-// anywhere draws each key by itself.
+// untagged draws each key independently.
 var untagged = keyNames{
 	key:     func(int) string { return "key:" + KeyPlaceholder },
 	account: func(int) string { return "account:" + KeyPlaceholder },
@@ -18,7 +17,7 @@ var untagged = keyNames{
 	counter: "counter:" + KeyPlaceholder,
 }
 
-// tagged draws one tag for all.
+// tagged draws one hash tag for all keys of a request.
 var tagged = keyNames{
 	key:     func(i int) string { return "{" + TagPlaceholder + "}k" + digit(i) },
 	account: func(i int) string { return "{" + TagPlaceholder + "}a" + digit(i) },
@@ -28,7 +27,7 @@ var tagged = keyNames{
 
 func digit(i int) string { return string(rune('0' + i)) }
 
-// severalKeys are the workloads whose keys lie anywhere.
+// multiKeyWorkloads returns the multi-key workloads with untagged keys.
 func multiKeyWorkloads(value string, keys *Prefill) []Workload {
 	all := withNames(untagged, value)
 	for i := range all {
@@ -45,7 +44,7 @@ func multiKeyWorkloads(value string, keys *Prefill) []Workload {
 	return all
 }
 
-// taggedKeys are the same workloads with one hash tag a request.
+// taggedWorkloads returns the multi-key workloads with one hash tag per request.
 func taggedWorkloads(value string) []Workload {
 	all := withNames(tagged, value)
 	for i := range all {
@@ -96,7 +95,7 @@ func mset(n keyNames, value string) []string {
 	return args
 }
 
-// members fills one set of SUNION.
+// saddMembers returns the command that fills one set for SUNION.
 func saddMembers(set string) []string {
 	args := []string{"SADD", set}
 	for range membersPerSet {

@@ -12,11 +12,11 @@ type Source interface {
 	Next() uint64
 }
 
-// NewSource returns a source over [0, n): uniform when skew is 0, else zipf
-// with that exponent. It panics when n is 0, since there is no number to yield.
+// NewSource returns a source over [0, n). It is uniform if skew is 0, and Zipf-distributed with that exponent
+// otherwise. NewSource panics if n is 0.
 func NewSource(n uint64, skew float64, seed, stream uint64) Source {
 	if n == 0 {
-		panic("workload: a source over no numbers")
+		panic("workload: empty source range")
 	}
 	pcg := rand.NewPCG(seed, stream)
 	if skew == 0 {
@@ -36,15 +36,15 @@ func (u *uniform) Next() uint64 {
 	return hi
 }
 
-// Sequence yields 0, 1, … below its end, and then begins again.
+// Sequence yields 0, 1, … up to its end, and then wraps around.
 type Sequence struct {
 	end, next uint64
 }
 
-// NewSequence returns the numbers below end in order. It panics when end is 0.
+// NewSequence returns a sequence of the numbers below end. It panics if end is 0.
 func NewSequence(end uint64) *Sequence {
 	if end == 0 {
-		panic("workload: a sequence of no numbers")
+		panic("workload: empty sequence")
 	}
 	return &Sequence{end: end}
 }
@@ -59,10 +59,9 @@ func (s *Sequence) Next() uint64 {
 	return n
 }
 
-// zipf draws rank k of [0, n) with a probability in proportion to
-// 1/(k+1)^skew by rejection inversion (Hörmann and Derflinger, 1996). Unlike
-// math/rand/v2's Zipf it also takes exponents of 1 and below, such as the 0.99
-// that YCSB made customary, and it needs no table of n entries.
+// zipf draws rank k from [0, n) with probability proportional to 1/(k+1)^skew, by rejection inversion (Hörmann and
+// Derflinger, 1996). Unlike Zipf in math/rand/v2, it accepts exponents of 1 and below, such as YCSB's customary 0.99.
+// It needs no table of n entries.
 type zipf struct {
 	n, skew     float64
 	low, high   float64 // the inverted range: integral(1.5)-1 and integral(n+0.5)
@@ -94,8 +93,7 @@ func (z *zipf) density(x float64) float64 {
 	return math.Exp(-z.skew * math.Log(x))
 }
 
-// integral is the antiderivative of density, (x^(1-s)-1)/(1-s), in a form that
-// stays exact where s is near 1.
+// integral is the antiderivative of density, (x^(1-s)-1)/(1-s), in a form that stays accurate when s is near 1.
 func (z *zipf) integral(x float64) float64 {
 	l := math.Log(x)
 	return l * ratioExpm1((1-z.skew)*l)
@@ -106,8 +104,8 @@ func (z *zipf) inverse(y float64) float64 {
 	return math.Exp(y * ratioLog1p(t))
 }
 
-// seriesBelow is where (e^x-1)/x and log(1+x)/x switch to their series: there
-// the quotient loses digits and at 0 is undefined.
+// seriesBelow is the threshold below which (e^x-1)/x and log(1+x)/x use their series expansions, because the quotients
+// lose precision near 0 and are undefined at 0.
 const seriesBelow = 1e-8
 
 func ratioExpm1(x float64) float64 {

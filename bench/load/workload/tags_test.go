@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// keys finds the keys of requests: every word with a hash tag.
+// keys returns every argument of the commands that has a hash tag.
 func keys(commands [][]string) (all []string) {
 	for _, args := range commands {
 		for _, w := range args {
@@ -20,8 +20,7 @@ func keys(commands [][]string) (all []string) {
 	return all
 }
 
-// TestTaggedRequestsLieInOneSlot looks at each request of a pipeline by itself:
-// all keys of one have one slot, requests differ, and no key is there twice.
+// In a tagged pipeline, each request has distinct keys in a single slot, and requests use different slots.
 func TestTaggedRequestsUseOneSlot(t *testing.T) {
 	for name, wantKeys := range map[string]int{"MSET": 10, "MGET": 10, "SUNION": 2, "EXEC": 4, "EVAL": 2} {
 		w, err := ByName(name, shape)
@@ -53,7 +52,7 @@ func TestTaggedRequestsUseOneSlot(t *testing.T) {
 	}
 }
 
-// TestTaggedReadsHitWhatIsPrefilled for the one that must.
+// A tagged MGET reads only keys that the prefill wrote.
 func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	w, err := ByName("MGET", shape)
 	if err != nil {
@@ -82,8 +81,7 @@ func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	}
 }
 
-// TestKeyIsWhereTheRequestGoes: the key that a workload names is the one of its
-// request with the same number, and the only one where no tag binds several.
+// A workload's Key, which slot-aware clients route by, appears in its request with the same number.
 func TestRoutingKeyAppearsInRequest(t *testing.T) {
 	for _, name := range Names() {
 		w, err := ByName(name, shape)
@@ -114,6 +112,6 @@ func TestRoutingKeyAppearsInRequest(t *testing.T) {
 		}
 	}
 	if _, ok := NewKey("key:__rand_other"); ok {
-		t.Error("a word without a placeholder is a key")
+		t.Error("an argument without a placeholder was accepted as a key")
 	}
 }

@@ -13,14 +13,14 @@ const (
 	KeySpace        Space = iota // one of Shape.Keys keys (or fields, or members)
 	CollectionSpace              // one of Shape.Collections lists, hashes, sets, sorted sets
 	MemberSpace                  // one of membersPerSpace members of a small set
-	TagSpace                     // one of Shape's hash tags: one number for a whole request
-	SameSpace                    // one of the collections: one number for a whole request
-	OnceSpace                    // one number, without a placeholder: for what is there once
+	TagSpace                     // one of Shape's hash tags, drawn once per request
+	SameSpace                    // one of the collections, drawn once per request
+	OnceSpace                    // a single number without a placeholder, for data that exists only once
 	spaces
 )
 
-// Placeholders in command words. KeyPlaceholder is the one redis-benchmark
-// knows; all have its length, so that digits replace them in place.
+// Placeholders in command arguments. KeyPlaceholder is the one that redis-benchmark supports. All have the same length,
+// so that digits can replace them in place.
 const (
 	KeyPlaceholder        = "__rand_int__"
 	CollectionPlaceholder = "__rand_col__"
@@ -28,34 +28,33 @@ const (
 	TagPlaceholder        = "__rand_tag__"
 	SamePlaceholder       = "__rand_one__"
 
-	// DigitCount is the length of every placeholder and of the number in its place.
+	// DigitCount is the length of every placeholder and of the number that replaces it.
 	DigitCount = len(KeyPlaceholder)
-	// MaxNumbers is how many different numbers fit into a placeholder's digits.
+	// MaxNumbers is the number of distinct values that fit in a placeholder.
 	MaxNumbers = 1_000_000_000_000
 )
 
-// spot is one placeholder's place in the buffer.
+// placeholder is the position of one placeholder in the buffer.
 type placeholder struct {
 	offset int
 	space  Space
-	repeat bool // the same number again that stood in this request before
+	repeat bool // reuse the number drawn earlier in the same request
 }
 
-// Template is a pipeline of equal requests in RESP, ready to send once its
-// digits are written.
+// Template is a RESP-encoded pipeline of identical requests. It is ready to send once Patch has filled in the digits.
 type Template struct {
-	// Bytes is the whole pipeline with zeros in the digits. Writers copy it.
+	// Bytes is the whole pipeline with zeros in place of the digits. Callers must copy it before patching.
 	Bytes []byte
 	// Requests is the number of requests in Bytes.
 	Requests int
-	// Replies is the number of top-level replies that Bytes will draw.
+	// Replies is the number of top-level replies that the pipeline produces.
 	Replies int
 
 	placeholders []placeholder
 }
 
-// Compile encodes pipeline copies of a request, which is one command or (for a
-// transaction) several, each a list of words.
+// Compile encodes a pipeline of copies of a request. A request is one command, or several for a transaction, and each
+// command is a list of arguments.
 func Compile(request [][]string, pipeline int) *Template {
 	t := &Template{Requests: pipeline, Replies: pipeline * len(request)}
 	for range pipeline {
@@ -68,8 +67,7 @@ func Compile(request [][]string, pipeline int) *Template {
 	return t
 }
 
-// findSpots notes the placeholders of the request that begins at from, and
-// writes zeros over them.
+// findPlaceholders records the placeholders of the request that starts at offset from, and overwrites them with zeros.
 func (t *Template) findPlaceholders(from int) {
 	text := string(t.Bytes[from:])
 	var seen [spaces]bool
@@ -121,7 +119,7 @@ func appendCommand(b []byte, args []string) []byte {
 	return b
 }
 
-// Sources holds one Source a Space.
+// Sources holds one Source for each Space.
 type Sources [spaces]Source
 
 // Patch writes fresh numbers into buf, a copy of t.Bytes.
@@ -135,7 +133,7 @@ func (t *Template) Patch(buf []byte, from *Sources) {
 	}
 }
 
-// putDigits writes n over all of at, with leading zeros.
+// putDigits fills at with the decimal digits of n, padded with leading zeros.
 func putDigits(at []byte, n uint64) {
 	i := len(at) - 1
 	for ; n > 0 && i >= 0; i-- {

@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// rangeLength is how many elements the workloads of ranges read, and readLength those of streams.
+	// rangeLength is the number of elements that the range workloads read, and readLength is the number of entries that
+	// the stream workloads read.
 	rangeLength, readLength = 100, 10
 )
 
-// types are the workloads that compare what each type of value costs. "all" does not include them.
-// Without filled the large values are empty, which is much quicker.
+// typeWorkloads returns the per-data-type workloads, which "all" does not include. Unless filled is set, the large
+// values are empty, which is much faster to build.
 func typeWorkloads(shape Shape, filled bool) []Workload {
 	value := shape.Value()
 	key := func(name string) string { return name + ":" + SamePlaceholder }
@@ -25,19 +26,19 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 			Prefill: prefillCollections([]string{"LPUSH", key("queue"), value})},
 		{Name: "LRANGE", Description: "read 100 elements", Request: singleCommand("LRANGE", key("list"), "0", "-1"),
 			Prefill: prefillCollections(buildCommand("DEL", key("list"), 0, nil), buildCommand("RPUSH", key("list"), rangeLength, func(int) []string { return []string{value} }))},
-		{Name: "SISMEMBER", Description: "look for a member", Request: singleCommand("SISMEMBER", key("members"), member),
+		{Name: "SISMEMBER", Description: "test set membership", Request: singleCommand("SISMEMBER", key("members"), member),
 			Prefill: prefillCollections(buildCommand("SADD", key("members"), membersPerSpace, func(i int) []string { return []string{memberName(i)} }))},
-		{Name: "ZINCRBY", Description: "raise a score", Request: singleCommand("ZINCRBY", key("scores"), "1", member),
+		{Name: "ZINCRBY", Description: "increment a score", Request: singleCommand("ZINCRBY", key("scores"), "1", member),
 			Prefill: prefillCollections(buildCommand("ZADD", key("scores"), rangeLength, scoredMember))},
 		{Name: "ZRANGE", Description: "read 100 members by rank", Request: singleCommand("ZRANGE", key("ranks"), "0", "99"),
 			Prefill: prefillCollections(buildCommand("ZADD", key("ranks"), rangeLength, scoredMember))},
 		{Name: "ZRANK", Description: "find the rank of a member", Request: singleCommand("ZRANK", key("ranks"), member), MustHit: true,
 			Prefill: prefillCollections(buildCommand("ZADD", key("ranks"), rangeLength, scoredMember))},
-		{Name: "PFADD", Description: "count one element", Request: singleCommand("PFADD", key("count"), "element:"+KeyPlaceholder)},
+		{Name: "PFADD", Description: "add one element to a HyperLogLog", Request: singleCommand("PFADD", key("count"), "element:"+KeyPlaceholder)},
 		{Name: "XADD", Description: "add one entry to a stream of 1000", Request: singleCommand("XADD", key("log"), "MAXLEN", "~", "1000", "*", "field", value)},
 		{Name: "XREAD", Description: "read 10 entries", Request: singleCommand("XREAD", "COUNT", "10", "STREAMS", key("events"), "0"), Key: key("events"),
 			Prefill: prefillCollections(streamEntries(key("events"), value)...)},
-		{Name: "XREADGROUP", Description: "have 10 entries delivered, and acknowledge them", Key: key("jobs"),
+		{Name: "XREADGROUP", Description: "read and acknowledge 10 entries", Key: key("jobs"),
 			Request: [][]string{
 				{"XGROUP", "SETID", key("jobs"), "g", "0"},
 				{"XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", key("jobs"), ">"},
@@ -49,8 +50,8 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 				}),
 			},
 			Prefill: prefillCollections(append(streamEntries(key("jobs"), value), []string{"XGROUP", "CREATE", key("jobs"), "g", "0"})...)},
-		{Name: "GEOADD", Description: "place one member", Request: singleCommand("GEOADD", key("places"), "13."+KeyPlaceholder, "52."+KeyPlaceholder, "element:"+KeyPlaceholder)},
-		{Name: "GEOSEARCH", Description: "find places within 50 km among 100", Request: singleCommand("GEOSEARCH", key("cities"), "FROMLONLAT", "13.4", "52.5", "BYRADIUS", "50", "km"),
+		{Name: "GEOADD", Description: "add one location", Request: singleCommand("GEOADD", key("places"), "13."+KeyPlaceholder, "52."+KeyPlaceholder, "element:"+KeyPlaceholder)},
+		{Name: "GEOSEARCH", Description: "search 100 locations within a radius of 50 km", Request: singleCommand("GEOSEARCH", key("cities"), "FROMLONLAT", "13.4", "52.5", "BYRADIUS", "50", "km"),
 			Prefill: prefillCollections(buildCommand("GEOADD", key("cities"), rangeLength, geoMember(shape.Seed)))},
 		{Name: "SETBIT", Description: "set one bit", Request: singleCommand("SETBIT", key("bits"), "7001", "1")},
 	}
@@ -63,7 +64,7 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 	return append(all, largeValueWorkloads(shape, filled)...)
 }
 
-// large are the workloads of commands on large values, of which there is one each.
+// largeValueWorkloads returns the workloads on large values. Each uses a fixed set of keys.
 func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	var smallSet, largeSet, largeZset, sortedKeys, largeString int
 	if filled {
@@ -81,23 +82,23 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	}
 	text := Shape{ValueSize: largeString, Seed: shape.Seed}.Value()
 	return []Workload{
-		{Name: "SINTER", Description: "the common members of 1,000 and 100,000", Request: singleCommand("SINTER", "set:large", "set:small"),
+		{Name: "SINTER", Description: "intersect sets of 1,000 and 100,000 members", Request: singleCommand("SINTER", "set:large", "set:small"),
 			Prefill: once(sets("SADD", "set:large", largeSet, 0, plain), sets("SADD", "set:small", smallSet, largeSet-smallSet/2, plain))},
-		{Name: "ZUNIONSTORE", Slow: true, Description: "join two sorted sets of 10,000", Request: singleCommand("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
+		{Name: "ZUNIONSTORE", Slow: true, Description: "compute the union of two sorted sets of 10,000 members", Request: singleCommand("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
 			Prefill: once(sets("ZADD", "zset:a", largeZset, 0, scoredMember), sets("ZADD", "zset:b", largeZset, largeZset/2, scoredMember))},
 		{Name: "SORT", Slow: true, Description: "look up 10,000 keys", Request: singleCommand("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
 			Prefill: once([]string{"DEL", "numbers"}, keys, sets("RPUSH", "numbers", sortedKeys, 0, func(i int) []string { return []string{strconv.Itoa(i)} }))},
-		{Name: "BITOP", Description: "AND of two strings of 1 MB", Request: singleCommand("BITOP", "AND", "text:both", "text:a", "text:b"),
+		{Name: "BITOP", Description: "AND two 1 MB strings", Request: singleCommand("BITOP", "AND", "text:both", "text:a", "text:b"),
 			Prefill: once([]string{"SET", "text:a", text}, []string{"SET", "text:b", text})},
 	}
 }
 
-// each is a prefill that sends the requests for every collection.
+// prefillCollections returns a prefill that sends the requests once for every collection.
 func prefillCollections(requests ...[]string) *Prefill {
 	return &Prefill{Request: inTransaction(requests), Over: SameSpace, Key: requests[0][1]}
 }
 
-// together makes one transaction of several requests, as two connections may prefill a key at the same time.
+// inTransaction wraps several requests in a transaction, because two connections may prefill the same key concurrently.
 func inTransaction(requests [][]string) [][]string {
 	if len(requests) == 1 {
 		return requests
@@ -105,7 +106,7 @@ func inTransaction(requests [][]string) [][]string {
 	return slices.Concat(singleCommand("MULTI"), requests, singleCommand("EXEC"))
 }
 
-// list returns a command on a key with the words of n elements.
+// buildCommand returns a command on a key, followed by the arguments for n elements.
 func buildCommand(command, key string, n int, of func(i int) []string) []string {
 	args := []string{command, key}
 	for i := range n {
@@ -114,12 +115,12 @@ func buildCommand(command, key string, n int, of func(i int) []string) []string 
 	return args
 }
 
-// name is a member as MemberPlaceholder draws it.
+// memberName returns the i-th member, formatted as MemberPlaceholder would expand.
 func memberName(i int) string { return fmt.Sprintf("m:%0*d", DigitCount, i) }
 
 func scoredMember(i int) []string { return []string{strconv.Itoa(i), memberName(i)} }
 
-// placed places members around Berlin.
+// geoMember returns a generator of members at random locations around Berlin.
 func geoMember(seed uint64) func(i int) []string {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	return func(i int) []string {
@@ -129,7 +130,7 @@ func geoMember(seed uint64) func(i int) []string {
 
 func entryID(i int) string { return strconv.Itoa(i+1) + "-0" }
 
-// entries makes a stream anew, with readLength entries.
+// streamEntries returns the commands that recreate a stream with readLength entries.
 func streamEntries(key, value string) [][]string {
 	requests := [][]string{{"DEL", key}}
 	for i := range readLength {

@@ -8,27 +8,26 @@ import (
 )
 
 const (
-	// KeysPerMulti is the number of keys in MSET and MGET, as the acceptance
-	// table and redis-benchmark's own MSET test have it.
+	// KeysPerMulti is the number of keys in MSET and MGET. It matches redis-benchmark's MSET test.
 	KeysPerMulti = 10
-	// membersPerSet and membersPerSpace shape the sets of SUNION: ten draws from
-	// sixteen members, so that two sets overlap and a union has about thirteen.
+	// membersPerSet and membersPerSpace define the sets for SUNION: ten draws from sixteen members, so that two sets
+	// overlap.
 	membersPerSet   = 10
 	membersPerSpace = 16
 )
 
-// transferScript changes two keys: what one loses the other gains.
+// transferScript moves one unit from one key to another.
 const transferScript = "redis.call('DECRBY',KEYS[1],1) return redis.call('INCRBY',KEYS[2],1)"
 
-// Shape is what the commands of a workload are about.
+// Shape describes the data that a workload operates on.
 type Shape struct {
-	Keys        uint64 // how many different keys, fields or members
-	Collections uint64 // how many different lists, hashes, sets, sorted sets
-	ValueSize   int    // bytes of a value
-	Seed        uint64 // of the value's bytes
+	Keys        uint64 // number of distinct keys, fields or members
+	Collections uint64 // number of distinct lists, hashes, sets or sorted sets
+	ValueSize   int    // in bytes
+	Seed        uint64 // seeds the values and the random sources
 }
 
-// Value returns ValueSize printable bytes that depend on Seed only.
+// Value returns ValueSize printable bytes that depend only on Seed.
 func (s Shape) Value() string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-+"
 	rng := rand.New(rand.NewPCG(s.Seed, 0))
@@ -39,7 +38,7 @@ func (s Shape) Value() string {
 	return string(b)
 }
 
-// Sources returns fresh random sources for one loop; stream tells loops apart.
+// Sources returns new random sources for one loop. Each loop must use a different stream.
 func (s Shape) Sources(skew float64, stream uint64) *Sources {
 	return &Sources{
 		KeySpace:        NewSource(s.Keys, skew, s.Seed, stream*uint64(spaces)),
@@ -51,7 +50,7 @@ func (s Shape) Sources(skew float64, stream uint64) *Sources {
 	}
 }
 
-// SpaceSize returns how many numbers a space has in this shape.
+// SpaceSize returns the number of values in a space for this shape.
 func (s Shape) SpaceSize(space Space) uint64 {
 	switch space {
 	case KeySpace:
@@ -66,49 +65,47 @@ func (s Shape) SpaceSize(space Space) uint64 {
 	return membersPerSpace
 }
 
-// tags is how many hash tags there are: as many as give Keys keys, in the
-// workload with the most keys a request.
+// tags returns the number of hash tags, chosen so that the workload with the most keys per request uses Keys keys.
 func (s Shape) tags() uint64 { return (s.Keys + KeysPerMulti - 1) / KeysPerMulti }
 
-// Prefill is what must be there before a workload's first round: one Request
-// for every number of Over, in order.
+// Prefill describes the data to write before a workload's first round. Request is sent once for every number in Over,
+// in order.
 type Prefill struct {
 	Request [][]string
 	Over    Space
-	// Key is the word of Request by which a slot-aware client finds the owner.
+	// Key is the argument of Request that a slot-aware client routes by.
 	Key string
 }
 
-// Workload is one row of the suite.
+// Workload is one benchmark of the suite.
 type Workload struct {
-	// Name is what --workloads and the table call it.
+	// Name is the workload's name for --workloads and the report.
 	Name string
-	// About is one phrase for the help text.
+	// Description is a short phrase that describes the workload.
 	Description string
-	// Request is one request: one command, or all commands of a transaction.
+	// Request is a single command, or all the commands of a transaction.
 	Request [][]string
-	// Key is the word of Request by which a slot-aware client finds the owner. It
-	// is "" where the keys lie anywhere and any server will do.
+	// Key is the argument of Request that a slot-aware client routes by. It is empty if the keys span slots and any
+	// server will do.
 	Key string
-	// Tagged says that all keys of a request have one hash tag, for servers that
-	// take no others.
+	// Tagged is set if all keys of a request share a hash tag, for servers that require it.
 	Tagged bool
-	// Prefill is nil where the workload needs nothing there.
+	// Prefill is nil if the workload needs no existing data.
 	Prefill *Prefill
-	// MustHit says that after the prefill a null in a reply is a lost key.
+	// MustHit is set if a null reply after the prefill means that a key was lost.
 	MustHit bool
-	// Slow says that a request takes milliseconds, so that one client keeps a server busy.
+	// Slow is set if a request takes milliseconds, so that one client saturates a server.
 	Slow bool
-	// Standard is redis-benchmark's name (-t) of the same load; "" if it has none.
+	// RedisBenchmarkTest is the name of the equivalent redis-benchmark test (-t), or empty if there is none.
 	RedisBenchmarkTest string
-	// Draws is the space the random numbers of Request come from.
+	// Draws is the space that the random numbers in Request come from.
 	Draws Space
 }
 
-// Names lists the workloads of the suite in the order they run.
+// Names returns the names of the standard suite's workloads, in the order in which they run.
 func Names() []string { return namesOf(suite(Shape{Keys: 1, Collections: 1})) }
 
-// TypeNames lists the workloads that compare what each type of value costs.
+// TypeNames returns the names of the per-data-type workloads.
 func TypeNames() []string { return namesOf(typeWorkloads(Shape{Keys: 1, Collections: 1}, false)) }
 
 func namesOf(all []Workload) []string {
@@ -126,11 +123,11 @@ func ByName(name string, shape Shape) (Workload, error) {
 			return w, nil
 		}
 	}
-	return Workload{}, fmt.Errorf("no workload is named %q; there are %s", name, strings.Join(append(Names(), TypeNames()...), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s", name, strings.Join(append(Names(), TypeNames()...), ", "))
 }
 
-// WithTags returns the workload in the form that a server takes which wants all
-// keys of a request in one slot. Workloads of one key are as they were.
+// WithTags returns the form of the workload in which all keys of a request are in one slot. Single-key workloads are
+// returned unchanged.
 func (w Workload) WithTags(shape Shape) Workload {
 	for _, t := range taggedWorkloads(shape.Value()) {
 		if t.Name == w.Name {
@@ -140,8 +137,7 @@ func (w Workload) WithTags(shape Shape) Workload {
 	return w
 }
 
-// Fill returns the request that writes one key of 16 bytes with the shape's
-// value, for the memory measurement.
+// Fill returns the prefill that writes 16-byte keys with the shape's value. The memory measurement uses it.
 func Fill(shape Shape) Prefill {
 	const key = "key:" + KeyPlaceholder
 	return Prefill{Request: singleCommand("SET", key, shape.Value()), Over: KeySpace, Key: key}
@@ -153,10 +149,10 @@ func suite(shape Shape) []Workload {
 	single := []Workload{
 		{Name: "GET", Description: "read one key", Request: singleCommand("GET", "key:"+KeyPlaceholder), Prefill: &keys, MustHit: true, RedisBenchmarkTest: "get"},
 		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value), RedisBenchmarkTest: "set"},
-		{Name: "INCR", Description: "count one key up", Request: singleCommand("INCR", "counter:"+KeyPlaceholder), RedisBenchmarkTest: "incr"},
+		{Name: "INCR", Description: "increment one key", Request: singleCommand("INCR", "counter:"+KeyPlaceholder), RedisBenchmarkTest: "incr"},
 		{Name: "LPUSH", Description: "push one value", Request: singleCommand("LPUSH", "mylist:"+CollectionPlaceholder, value), RedisBenchmarkTest: "lpush", Draws: CollectionSpace},
 		{Name: "HSET", Description: "write one field", Request: singleCommand("HSET", "myhash:"+CollectionPlaceholder, "element:"+KeyPlaceholder, value), RedisBenchmarkTest: "hset"},
-		{Name: "ZADD", Description: "score one member", Request: singleCommand("ZADD", "myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
+		{Name: "ZADD", Description: "add one member with a score", Request: singleCommand("ZADD", "myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
 		{Name: "SADD", Description: "add one member", Request: singleCommand("SADD", "myset:"+CollectionPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "sadd"},
 	}
 	for i := range single {

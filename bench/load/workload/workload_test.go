@@ -11,7 +11,7 @@ import (
 
 var shape = Shape{Keys: 1000, Collections: 7, ValueSize: 5, Seed: 1}
 
-// words reads RESP commands back, so that templates are judged by what they say.
+// parseCommands decodes RESP commands, so that tests can check a template's meaning.
 func parseCommands(t *testing.T, b []byte) [][]string {
 	t.Helper()
 	var out [][]string
@@ -28,7 +28,7 @@ func parseCommands(t *testing.T, b []byte) [][]string {
 		l := line()
 		n, err := strconv.Atoi(strings.TrimPrefix(l, prefix))
 		if err != nil || !strings.HasPrefix(l, prefix) {
-			t.Fatalf("%q is no %s line", l, prefix)
+			t.Fatalf("%q is not a %s line", l, prefix)
 		}
 		return n
 	}
@@ -38,7 +38,7 @@ func parseCommands(t *testing.T, b []byte) [][]string {
 			n := number("$")
 			cmd[i] = string(b[:n])
 			if string(b[n:n+2]) != "\r\n" {
-				t.Fatalf("bulk %q is not of its length", b)
+				t.Fatalf("bulk string %q has the wrong length", b)
 			}
 			b = b[n+2:]
 		}
@@ -47,7 +47,7 @@ func parseCommands(t *testing.T, b []byte) [][]string {
 	return out
 }
 
-// listed is a source of given numbers.
+// listed is a source that yields the given numbers.
 type listed []uint64
 
 func (l listed) source() *listed { return &l }
@@ -75,13 +75,13 @@ func TestTemplateIsPatchedInPlace(t *testing.T) {
 		t.Fatalf("%q", got)
 	}
 	from[CollectionSpace] = NewSequence(1)
-	from[KeySpace] = listed{3, 3}.source() // shorter numbers must wipe the longer ones
+	from[KeySpace] = listed{3, 3}.source() // shorter numbers must overwrite all digits of longer ones
 	tpl.Patch(buf, from)
 	if got := parseCommands(t, buf)[0][2]; got != "f:000000000003" {
 		t.Fatalf("%q", got)
 	}
 	if parseCommands(t, tpl.Bytes)[0][1] != "h:000000000000" {
-		t.Fatal("the template itself was changed")
+		t.Fatal("the template itself was modified")
 	}
 	if tpl.Requests != 2 || tpl.Replies != 2 {
 		t.Fatalf("%d requests, %d replies", tpl.Requests, tpl.Replies)
@@ -129,10 +129,10 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 		if w.MustHit && w.Prefill == nil {
-			t.Errorf("%s must hit what nobody wrote", name)
+			t.Errorf("%s has MustHit but no prefill", name)
 		}
 		if w.Description == "" {
-			t.Errorf("%s says nothing about itself", name)
+			t.Errorf("%s has no description", name)
 		}
 	}
 }
@@ -168,8 +168,7 @@ func TestZipfStaysInBounds(t *testing.T) {
 	}
 }
 
-// TestZipfFollowsItsLaw compares the shares of the first ranks with the exact
-// ones; the seed is fixed, so the outcome is too.
+// The frequencies of several ranks match the Zipf distribution. The seed is fixed, so the test is deterministic.
 func TestZipfDistribution(t *testing.T) {
 	const n, draws = 100, 200_000
 	for _, skew := range []float64{0.5, 0.99, 1, 1.5} {
@@ -201,10 +200,10 @@ func TestSourcesAreReproducible(t *testing.T) {
 		return all
 	}
 	if !slices.Equal(draw(1), draw(1)) {
-		t.Fatal("the same seed and stream differ")
+		t.Fatal("the same seed and stream produced different numbers")
 	}
 	if slices.Equal(draw(1), draw(2)) {
-		t.Fatal("two streams are the same")
+		t.Fatal("two streams produced the same numbers")
 	}
 }
 
@@ -222,7 +221,7 @@ func TestValueIsSizedAndDeterministic(t *testing.T) {
 		t.Fatalf("%q", v)
 	}
 	if (Shape{}).Value() != "" {
-		t.Fatal("an empty value is not empty")
+		t.Fatal("a value of size 0 is not empty")
 	}
 }
 
@@ -252,7 +251,7 @@ func TestCustomCommandsUseRedisCLIQuoting(t *testing.T) {
 	}
 	for _, text := range []string{"", "  ", `GET "x`} {
 		if _, err := Custom(text, shape); err == nil {
-			t.Errorf("%q was taken", text)
+			t.Errorf("%q was accepted", text)
 		}
 	}
 }

@@ -1,2 +1,2 @@
-// Package terminaltest gives tests a terminal, for what is written to people alone.
+// Package terminaltest provides a pseudo-terminal for testing output that depends on a terminal.
 package terminaltest

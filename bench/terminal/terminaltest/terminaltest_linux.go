@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open returns a terminal of so many columns, and a function that closes it and returns
-// what was written to it.
+// Open returns a pseudo-terminal of the given width, and a function that closes it and returns everything written to
+// it.
 func Open(t testing.TB, columns uint16) (tty *os.File, written func() string) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)

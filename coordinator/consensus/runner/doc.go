@@ -1,4 +1,4 @@
-// Package runner is the shell around one replica: one goroutine with a bounded
-// inbox and a ticker, which saves to the node's log, sends through a callback, and
-// tells callers how their requests ended.
+// Package runner drives a consensus.Node on a single goroutine with a bounded inbox and a ticker. It saves the node's
+// output to the write-ahead log, sends its messages through a callback, and returns the outcomes of requests to their
+// callers.
 package runner

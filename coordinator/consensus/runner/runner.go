@@ -13,45 +13,44 @@ import (
 )
 
 const (
-	// DefaultTick is the time between ticks: with 10 to 20 ticks to an election and
-	// 3 to a heartbeat, a lost leader is replaced after 0.5 to 1 s.
+	// DefaultTick is the default time between ticks. With an election timeout of 10 to 20 ticks and a heartbeat every
+	// 3, a failed leader is replaced after 0.5 to 1 s.
 	DefaultTick = 50 * time.Millisecond
-	// inboxSize is how many messages and requests wait. More messages are lost, as
-	// on a network; more requests wait outside.
+	// inboxSize is the capacity of the queue for messages and requests. When it is full, messages are dropped, as they
+	// might be on a network, and requests block.
 	inboxSize = 1024
-	// batchSize is how many of them are taken in before what they led to is saved.
+	// batchSize is how many more queued events are handled before their results are saved.
 	batchSize = 256
 )
 
-// ErrStopped means that the runner has stopped, by Stop or by an error of the log
-// or the machine. What it was asked before may or may not have been carried out.
+// ErrStopped means that the runner has stopped, because of Stop or an error from the log or the machine. Pending
+// requests may or may not have been applied.
 var ErrStopped = errors.New("runner: stopped")
 
-// Config of a runner.
+// Config configures a Runner.
 type Config struct {
 	Group uint64
 	Log   *wal.Log
-	// Replica is the replica's, without State, which comes from the log.
+	// Node configures the consensus node. Its State is ignored, and loaded from Log instead.
 	Node consensus.Config
-	// Bootstrap makes this the first replica of a new group, if the log has nothing
-	// of the group.
+	// Bootstrap makes this the first node of a new group, unless the log already has state for the group.
 	Bootstrap bool
-	Tick      time.Duration // 0: DefaultTick
-	// Send takes a message along, or loses it. It must not wait. The bytes are its.
+	Tick      time.Duration // 0 selects DefaultTick
+	// Send transmits a message, and may drop it. It takes ownership of msg and must not block.
 	Send func(to uint64, msg []byte)
-	// Observe, if set, is told of changes of leader, role, term and configuration.
-	// Like the machine, it is called on the runner's goroutine and must not wait.
+	// Observe, if set, is called when the leader, role, term or configuration changes. Like the machine, it runs on the
+	// runner's goroutine and must not block.
 	Observe func(consensus.Status)
 }
 
-// Runner runs one replica. Its methods may be called from any goroutine.
+// Runner runs one consensus node. It is safe for concurrent use.
 type Runner struct {
 	cfg     Config
 	node    *consensus.Node
 	inbox   chan event
 	stop    chan struct{}
 	done    chan struct{}
-	err     error // why it stopped; read after done
+	err     error // why the runner stopped; valid once done is closed
 	status  atomic.Pointer[consensus.Status]
 	waiters map[uint64]chan<- error
 
@@ -60,15 +59,15 @@ type Runner struct {
 	refused  atomic.Int64
 }
 
-// event is a message, or a request.
+// event is either a message or a request.
 type event struct {
 	msg []byte
 	do  func(*consensus.Node) (ticket uint64, err error)
-	// end is told the outcome: do's error, or that of its ticket. nil: nobody waits.
+	// result receives the error from do or, failing that, the ticket's outcome. It is nil if no caller is waiting.
 	result chan<- error
 }
 
-// Start starts the replica that the log has, or a new one.
+// Start resumes the node from the log, or starts a new one if the log has no state for the group.
 func Start(cfg Config) (*Runner, error) {
 	if cfg.Tick == 0 {
 		cfg.Tick = DefaultTick
@@ -105,10 +104,9 @@ func start(cfg Config, state wal.State) (*Runner, error) {
 	return n, nil
 }
 
-// Refound ends this replica, which has lost its quorum for good, and starts one that is
-// the first of another group, alone: with all that is in the log, agreed on or not, and
-// with what change does to the machine after that. change returns the last entry that the
-// machine has seen then. After an error the log is of no use if it was changed.
+// ForceNewGroup stops this runner after a permanent loss of quorum, and starts a new one as the only voter of a new
+// group. It first applies every entry in the log, whether committed or not, and then calls change, which may modify the
+// machine and returns the machine's last applied index. After an error, the log is unusable if it has been modified.
 func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runner, error) {
 	n.Stop()
 	if n.err != nil {
@@ -129,12 +127,11 @@ func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runn
 	if err != nil {
 		return nil, err
 	}
-	n.cfg.Node.Seed++ // of another life
+	n.cfg.Node.Seed++ // Each restart needs a different seed.
 	return start(n.cfg, state)
 }
 
-// Step takes in a message from another replica; it is lost if too much waits. The
-// bytes must not be changed any more.
+// Step queues a message from another node, or drops it if the inbox is full. The caller must not modify msg afterwards.
 func (n *Runner) Step(msg []byte) {
 	select {
 	case n.inbox <- event{msg: msg}:
@@ -143,35 +140,36 @@ func (n *Runner) Step(msg []byte) {
 	}
 }
 
-// Propose returns when the entry is applied here. The data must not be changed any
-// more. Errors: *replica.NotLeaderError,
-// replica.ErrOverloaded and replica.ErrTooLarge when nothing was proposed;
-// replica.ErrDropped when it surely was not and will not be carried out;
-// replica.ErrUnknown, with the context's error if that ended first, when nobody can
-// tell.
+// Propose proposes an entry and waits until it has been applied locally. The caller must not modify data afterwards.
+// The errors are:
+//
+//   - *consensus.NotLeaderError, consensus.ErrOverloaded or consensus.ErrTooLarge if nothing was proposed.
+//   - consensus.ErrDropped if the entry was not applied and never will be.
+//   - consensus.ErrUnknown if the outcome cannot be determined, joined with the context's error if ctx was done first.
 func (n *Runner) Propose(ctx context.Context, data []byte) error {
 	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) { return r.Propose(data) })
 }
 
-// ReadIndex returns when the machine has applied all that was agreed on before the
-// call. It may be called at any replica.
+// ReadIndex waits until the machine has applied every entry that was committed before the call. It may be called on any
+// node.
 func (n *Runner) ReadIndex(ctx context.Context) error {
 	return n.submit(ctx, nil, func(r *consensus.Node) (uint64, error) { return r.ReadIndex() })
 }
 
-// ChangeConf changes the configuration, at the leader, and returns when the change
-// is complete. Errors are Propose's, replica.ErrChanging, ErrChange and ErrBehind.
+// ChangeConf changes the configuration and waits until the change is complete. It must be called on the leader. In
+// addition to the errors of Propose, it can return consensus.ErrChangeInProgress, consensus.ErrInvalidChange or
+// consensus.ErrLearnerBehind.
 func (n *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) error {
 	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) { return r.ProposeConf(changes...) })
 }
 
-// TransferLeader asks another voter to take over, at the leader; Status tells
-// whether it has.
+// TransferLeader starts transferring leadership to another voter, and must be called on the leader. Status shows
+// whether the transfer succeeds.
 func (n *Runner) TransferLeader(ctx context.Context, to uint64) error {
 	return n.submit(ctx, nil, func(r *consensus.Node) (uint64, error) { return 0, r.TransferLeader(to) })
 }
 
-// ReportUnreachable tells that a message to the replica could not be delivered.
+// ReportUnreachable records that a message to node id could not be delivered.
 func (n *Runner) ReportUnreachable(id uint64) {
 	select {
 	case n.inbox <- event{do: func(r *consensus.Node) (uint64, error) { r.ReportUnreachable(id); return 0, nil }}:
@@ -179,8 +177,8 @@ func (n *Runner) ReportUnreachable(id uint64) {
 	}
 }
 
-// ask has the runner do something and waits for its outcome. late is what it means
-// that the context ends, or the runner, after it was asked.
+// submit runs do on the runner's goroutine and waits for its outcome. If ctx is done or the runner stops after the
+// request was queued, uncertainErr is joined to the returned error.
 func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*consensus.Node) (uint64, error)) error {
 	result := make(chan error, 1)
 	select {
@@ -205,16 +203,16 @@ func (n *Runner) submit(ctx context.Context, uncertainErr error, do func(*consen
 	}
 }
 
-// Status returns the replica's newest status.
+// Status returns the node's latest status.
 func (n *Runner) Status() consensus.Status { return *n.status.Load() }
 
-// Lost counts messages that found the inbox full.
+// Lost returns the number of messages that were dropped because the inbox was full.
 func (n *Runner) Lost() int64 { return n.lost.Load() }
 
-// Refused counts messages that made no sense.
+// Refused returns the number of messages that were rejected as invalid.
 func (n *Runner) Refused() int64 { return n.refused.Load() }
 
-// Stop stops the runner and waits for it. The log stays open.
+// Stop stops the runner and waits for it to exit. It does not close the log.
 func (n *Runner) Stop() {
 	if n.stopping.CompareAndSwap(false, true) {
 		close(n.stop)
@@ -222,10 +220,10 @@ func (n *Runner) Stop() {
 	<-n.done
 }
 
-// Done is closed when the runner has stopped; Err then tells why, nil: by Stop.
+// Done returns a channel that is closed when the runner has stopped.
 func (n *Runner) Done() <-chan struct{} { return n.done }
 
-// Err returns why the runner has stopped, nil if it has not.
+// Err returns the error that stopped the runner. It is nil if the runner is still running or was stopped by Stop.
 func (n *Runner) Err() error {
 	select {
 	case <-n.done:
@@ -235,8 +233,8 @@ func (n *Runner) Err() error {
 	}
 }
 
-// run is the goroutine. A replica that fails, or panics, is not used any more:
-// what it has promised is in the log, and nothing else is.
+// run is the runner's main loop. It exits when the node fails or panics. That is safe, because everything that the node
+// has voted for or acknowledged is already in the log.
 func (n *Runner) run() {
 	defer close(n.done)
 	defer func() {
@@ -266,7 +264,7 @@ func (n *Runner) run() {
 func (n *Runner) handle(e event) {
 	if e.do == nil {
 		if err := n.node.Step(e.msg); err != nil {
-			// Told at the first, second, fourth, eighth …: a flood is not told as one.
+			// Log only when the count is a power of two, so that a flood of messages does not flood the log.
 			if c := n.refused.Add(1); c&(c-1) == 0 && n.cfg.Node.Warn != nil {
 				n.cfg.Node.Warn("%v (refused so far: %d)", err, c)
 			}
@@ -283,7 +281,7 @@ func (n *Runner) handle(e event) {
 	}
 }
 
-// work saves, sends and applies all that is ready.
+// processReady saves, sends and applies everything that is ready.
 func (n *Runner) processReady() error {
 	for n.node.HasReady() {
 		rd := n.node.Ready()

@@ -17,7 +17,7 @@ import (
 
 const deadline = 30 * time.Second
 
-// list is a machine that keeps all it was given.
+// list is a machine that stores every applied entry.
 type list struct {
 	mu  sync.Mutex
 	all []string
@@ -27,7 +27,7 @@ func (l *list) Apply(_ uint64, data []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if string(data) == "panic" {
-		panic("as it was told")
+		panic("injected panic")
 	}
 	l.all = append(l.all, string(data))
 }
@@ -52,7 +52,7 @@ func (l *list) values() []string {
 	return slices.Clone(l.all)
 }
 
-// cluster is runners in one process; their network may cut some off.
+// cluster is a set of runners in one process, on a network that can be partitioned.
 type cluster struct {
 	t      *testing.T
 	mu     sync.Mutex
@@ -66,7 +66,7 @@ type member struct {
 	fs      *vfs.Memory
 	log     *wal.Log
 	machine *list
-	leaders chan uint64 // as Observe was told
+	leaders chan uint64 // the leaders reported to Observe
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -117,14 +117,14 @@ func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 	return m
 }
 
-// cutOff takes a node off the network, or back.
+// partition disconnects a node from the network, or reconnects it.
 func (c *cluster) partition(id uint64, off bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.off[id] = off
 }
 
-// kill ends a node as a loss of power does, and returns what is on its disk.
+// kill simulates a power failure on a node, and returns what remains on its disk.
 func (c *cluster) kill(id uint64) *vfs.Memory {
 	c.partition(id, true)
 	m := c.nodes[id]
@@ -139,12 +139,12 @@ func (c *cluster) wait(what string, ok func() bool) {
 			for id, m := range c.nodes {
 				c.t.Logf("%d: %+v, %v", id, m.Status(), m.Err())
 			}
-			c.t.Fatalf("waited for %s", what)
+			c.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// leader waits for a settled leader that is not off.
+// leader waits for a settled leader that is not partitioned.
 func (c *cluster) leader() (id uint64) {
 	c.t.Helper()
 	c.wait("a leader", func() bool {
@@ -165,7 +165,7 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// propose proposes until it is carried out, wherever the leader is.
+// propose retries a proposal at the current leader until it is applied.
 func (c *cluster) propose(data string) {
 	c.t.Helper()
 	c.wait(data, func() bool { return c.nodes[c.leader()].Propose(testContext(c.t), []byte(data)) == nil })
@@ -176,7 +176,7 @@ func (c *cluster) change(changes ...consensus.Change) {
 	c.wait(fmt.Sprint(changes), func() bool { return c.nodes[c.leader()].ChangeConf(testContext(c.t), changes...) == nil })
 }
 
-// three starts a group of three voters.
+// threeVoters starts a group of three voters.
 func threeVoters(t *testing.T) *cluster {
 	c := newCluster(t)
 	c.start(1, vfs.NewMemory(), true)
@@ -214,7 +214,7 @@ func TestKillAndRestart(t *testing.T) {
 	}
 	c.equal(wanted)
 
-	// All at once, and one with nothing but its log.
+	// Kill all nodes at once, and restart them from their disks.
 	disks := map[uint64]*vfs.Memory{}
 	for id := range c.nodes {
 		disks[id] = c.kill(id)
@@ -249,7 +249,7 @@ func TestFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		if all := f.machine.values(); !slices.Contains(all, v) {
-			t.Fatalf("%s was there before the read, which sees %v", v, all)
+			t.Fatalf("%s was committed before the read, which saw %v", v, all)
 		}
 	}
 	c.wait("the follower to lead", func() bool {
@@ -259,44 +259,44 @@ func TestFollower(t *testing.T) {
 		}
 		return true
 	})
-	for { // Observe has told
+	for { // Wait for Observe to report the new leader.
 		select {
 		case l := <-f.leaders:
 			if l == id {
 				return
 			}
 		case <-time.After(deadline):
-			t.Fatal("Observe was not told")
+			t.Fatal("Observe did not report the new leader")
 		}
 	}
 }
 
-// TestUnknown: a leader that is cut off cannot tell; the entry is replaced later.
+// TestUnknown verifies that a partitioned leader reports an unknown outcome, and that its entry is later replaced.
 func TestUnknown(t *testing.T) {
 	c := threeVoters(t)
 	var notLeader *consensus.NotLeaderError
 	var old uint64
 	var err error
-	for ok := false; !ok; ok = !errors.As(err, &notLeader) { // another may have taken over just now
+	for ok := false; !ok; ok = !errors.As(err, &notLeader) { // Retry if the leader has just changed.
 		c.partition(old, false)
 		old = c.leader()
 		c.partition(old, true)
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-		err = c.nodes[old].Propose(ctx, []byte("in the dark"))
+		err = c.nodes[old].Propose(ctx, []byte("partitioned 1"))
 		cancel()
 	}
 	if !errors.Is(err, consensus.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
 	late := make(chan error, 1)
-	go func() { late <- c.nodes[old].Propose(testContext(t), []byte("in the dark too")) }()
-	c.propose("in the light")
+	go func() { late <- c.nodes[old].Propose(testContext(t), []byte("partitioned 2")) }()
+	c.propose("committed")
 	c.partition(old, false)
-	// It may have stepped down before it was asked.
+	// It may have stepped down before it received the proposal.
 	if err := <-late; !errors.Is(err, consensus.ErrDropped) && !errors.As(err, &notLeader) {
 		t.Fatal(err)
 	}
-	c.equal([]string{"first", "in the light"})
+	c.equal([]string{"first", "committed"})
 }
 
 func TestConcurrent(t *testing.T) {
@@ -312,11 +312,12 @@ func TestConcurrent(t *testing.T) {
 		})
 	}
 	all.Wait()
-	c.wait("all to be applied, once", func() bool { return len(lead.machine.values()) == 201 })
+	c.wait("every proposal to be applied once", func() bool { return len(lead.machine.values()) == 201 })
 	t.Logf("%d syncs for 200 proposals", lead.fs.Syncs()-before)
 }
 
-// TestFailure: a log or a machine that fails ends the runner, and says so.
+// TestFailure verifies that a failure of the log or the machine stops the runner with an error, and that invalid
+// messages do not.
 func TestFailure(t *testing.T) {
 	t.Run("log", func(t *testing.T) {
 		c := newCluster(t)

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-var seeds = flag.Int("seeds", 400, "how many seeds to run")
+var seeds = flag.Int("seeds", 400, "number of seeds to run")
 
-// model is what the log should hold: the states after each update since the last
-// sync, of which a crash leaves one.
+// model tracks what the log should hold. It keeps the state after each update since the last sync, because a crash may
+// leave any one of them.
 type model struct {
 	rnd    *rand.Rand
 	states []map[uint64]State // states[0] is durable
@@ -23,7 +23,7 @@ type model struct {
 
 func (m *model) now() map[uint64]State { return m.states[len(m.states)-1] }
 
-// update makes a random update of a group, and what it leads to.
+// update returns a random update for a group, and the resulting state.
 func (m *model) update(id uint64) (Update, State) {
 	s, rnd := m.now()[id], m.rnd
 	first, last := s.Snapshot.Index+1, s.Snapshot.Index
@@ -33,11 +33,11 @@ func (m *model) update(id uint64) (Update, State) {
 	term := s.Term + uint64(rnd.IntN(2))
 	u := Update{HardState: HardState{term, uint64(rnd.IntN(3) + 1), s.Commit + uint64(rnd.IntN(2))}, Sync: rnd.IntN(3) > 0}
 	switch k := rnd.IntN(10); {
-	case k == 0: // a snapshot from elsewhere
+	case k == 0: // a snapshot received from the leader
 		index := last + uint64(rnd.IntN(5)) + 1
 		u.Snapshot, u.Reset = &Snapshot{index, term, []byte{1}, fmt.Appendf(nil, "of another at %d", index)}, true
 		s.Snapshot, s.Entries, first, last = *u.Snapshot, nil, index+1, index
-	case k <= 2 && len(s.Entries) > 2: // one of its own
+	case k <= 2 && len(s.Entries) > 2: // a local snapshot
 		i := rnd.IntN(len(s.Entries))
 		e := s.Entries[i]
 		if e.Index <= s.Snapshot.Index {
@@ -61,7 +61,7 @@ func (m *model) update(id uint64) (Update, State) {
 	return u, s
 }
 
-// step does one thing to the log, which may fail at any of its steps.
+// step performs one random operation on the log, which may fail at any point.
 func (m *model) step(l *Log) error {
 	id := uint64(m.rnd.IntN(3))
 	next := maps.Clone(m.now())
@@ -84,7 +84,7 @@ func (m *model) step(l *Log) error {
 	return err
 }
 
-// found tells which of the possible states the log holds.
+// match returns the index of the possible state that the log holds.
 func (m *model) match(t *testing.T, l *Log) int {
 	t.Helper()
 	got := map[uint64]State{}
@@ -96,13 +96,12 @@ func (m *model) match(t *testing.T, l *Log) int {
 			return i
 		}
 	}
-	t.Fatalf("after a crash: %.2000v\nis none of %d possible states, the durable one being %.2000v", got, len(m.states), m.states[0])
+	t.Fatalf("state after a crash: %.2000v\nmatches none of %d possible states; the durable one is %.2000v", got, len(m.states), m.states[0])
 	return 0
 }
 
-// TestCrashes runs random updates of three groups in small segments, stops at any
-// step of any of them, loses what was not synced, and looks at what is left: one of
-// the states since the last sync, whole.
+// TestCrashes applies random updates to three groups with small segments, fails at a random file operation and discards
+// unsynced data. The log must then hold exactly one of the states since the last sync.
 func TestCrashes(t *testing.T) {
 	stopped := errors.New("stopped")
 	later, cut, rotated := 0, int64(0), 0
@@ -133,7 +132,7 @@ func TestCrashes(t *testing.T) {
 			if l != nil {
 				rotated = max(rotated, int(l.seq))
 			}
-			if fs.Fail = nil; m.rnd.IntN(3) > 0 { // else only the process has died
+			if fs.Fail = nil; m.rnd.IntN(3) > 0 { // Otherwise only the process crashes, and unsynced data survives.
 				fs = fs.AfterPowerLoss(m.rnd.Uint64())
 			}
 		}
@@ -141,8 +140,8 @@ func TestCrashes(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	t.Logf("%d times more than the durable state was found, %d bytes cut, up to %d segments", later, cut, rotated)
+	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments", later, cut, rotated)
 	if later == 0 || cut == 0 || rotated < 5 {
-		t.Error("the seeds do not meet what they are for")
+		t.Error("the seeds did not cover all scenarios")
 	}
 }

@@ -1,18 +1,16 @@
-// Package wal is a node's write-ahead log. It has the entries, hard states and snapshots of any
-// number of raft groups, so that one fsync makes the updates of all of them durable (group commit).
+// Package wal implements the write-ahead log for Raft. It stores the entries, hard states and snapshots of any number
+// of Raft groups, so that one fsync makes all of their updates durable (group commit).
 //
-// The log is a sequence of segments. Each begins with a header, which has the state of every group at
-// that point and the segments of its entries. So an older segment is needed for its entries only, and
-// is removed as soon as no group needs one of them. A record has its length and a CRC32C over its
-// position and its content. An update of a group is one record, so that a crash leaves all of it or
-// nothing. A snapshot is a file of its own: it is written, synced and renamed, and counts once a
-// record names it.
+// The log is a sequence of segments. Each starts with a header that holds every group's state at that point and lists
+// the segments that contain its entries. An older segment is therefore needed only for its entries, and is removed once
+// no group needs any of them. Each record carries its length and a CRC32C of its position and contents. A group's
+// update is a single record, so it survives a crash either completely or not at all. A snapshot is a separate file that
+// is written, synced and renamed, and takes effect once a record refers to it.
 //
-// A crash may leave the end of the newest segment unfinished. Opening the log cuts that off. Any other
-// damage is an error. Marks tell the two apart: after a sync, the next write begins with a record that
-// says up to where the segment was durable, so bad records before that are damage. There is no mark yet
-// for the last sync before a crash: a flipped bit there looks like an unfinished write, as in every log.
+// A crash can leave a torn write at the end of the newest segment, which Open truncates. Any other damage is an error.
+// Sync markers distinguish the two cases: the first write after a sync starts with a record that holds the durable
+// offset, so an invalid record before that offset is corruption. The last sync before a crash has no marker yet, so a
+// flipped bit in that data is indistinguishable from a torn write.
 //
-// After a failed write or sync the state of the disk is unknown. The log then refuses everything until
-// it is opened again.
+// After a failed write or sync, the state of the disk is unknown, so the log rejects all writes until it is reopened.
 package wal

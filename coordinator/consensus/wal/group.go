@@ -7,21 +7,21 @@ import (
 	"slices"
 )
 
-// group is the state of a group, without the data of entries and snapshots. Writing an update and reading it
-// again change it in the same way.
+// group is a Raft group's state, without the data of its entries and snapshot. Writing an update and replaying it
+// change the state in the same way.
 type group struct {
 	hard        HardState
 	snap        Snapshot // without Data
-	first, last uint64   // the entries in its log; none: first = last+1
+	first, last uint64   // the range of entries in the log; first is last+1 if there are none
 	spans       []span
 }
 
-// span is a range of a group's entries in a segment.
+// span is a range of a group's entries that is stored in one segment.
 type span struct{ seq, first, last uint64 }
 
 func newGroup() *group { return &group{first: 1} }
 
-// check tells whether u continues the group's log.
+// check returns an error unless u is a valid continuation of the group's log.
 func (g *group) check(u *Update) error {
 	first, last := g.first, g.last
 	if u.Snapshot != nil && u.Reset {
@@ -34,27 +34,27 @@ func (g *group) check(u *Update) error {
 		case len(e.Data) > MaxEntry:
 			return fmt.Errorf("%w: entry of %d bytes", ErrTooLarge, len(e.Data))
 		case i > 0 && e.Index != u.Entries[i-1].Index+1:
-			return fmt.Errorf("%w: %d follows %d", ErrGap, e.Index, u.Entries[i-1].Index)
+			return fmt.Errorf("%w: entry %d follows entry %d", ErrGap, e.Index, u.Entries[i-1].Index)
 		case i == 0 && (e.Index < first || e.Index > last+1):
-			return fmt.Errorf("%w: from %d on, where there are %d to %d", ErrGap, e.Index, first, last)
+			return fmt.Errorf("%w: update starts at index %d, but the log holds %d to %d", ErrGap, e.Index, first, last)
 		}
 	}
 	if n := len(u.Entries); n > 0 {
 		last = u.Entries[n-1].Index
 	}
 	if u.First > last+1 {
-		return fmt.Errorf("%w: the first needed is %d, the last there is %d", ErrGap, u.First, last)
+		return fmt.Errorf("%w: first retained index %d is beyond the last index %d", ErrGap, u.First, last)
 	}
 	if s := u.Snapshot; s != nil && s.Index <= g.snap.Index {
-		return fmt.Errorf("%w: a snapshot at %d after one at %d", ErrGap, s.Index, g.snap.Index)
+		return fmt.Errorf("%w: snapshot at index %d follows one at %d", ErrGap, s.Index, g.snap.Index)
 	}
 	if s := u.Snapshot; s != nil && (len(s.Data) > MaxSnapshot || len(s.Conf) > MaxConf) {
-		return fmt.Errorf("%w: snapshot of %d bytes, configuration of %d", ErrTooLarge, len(s.Data), len(s.Conf))
+		return fmt.Errorf("%w: snapshot of %d bytes with a configuration of %d bytes", ErrTooLarge, len(s.Data), len(s.Conf))
 	}
 	return nil
 }
 
-// apply applies an update that is in the segment seq.
+// apply applies an update that is stored in segment seq.
 func (g *group) apply(u *Update, seq uint64) {
 	if u.Snapshot != nil {
 		g.snap = Snapshot{Index: u.Snapshot.Index, Term: u.Snapshot.Term, Conf: u.Snapshot.Conf}
@@ -74,7 +74,7 @@ func (g *group) apply(u *Update, seq uint64) {
 	}
 }
 
-// add adds a span. It replaces all entries from its first one on.
+// add appends a span, replacing any existing entries from its first index onward.
 func (g *group) add(s span) {
 	for n := len(g.spans); n > 0 && g.spans[n-1].last >= s.first; n-- {
 		if g.spans[n-1].first < s.first {
@@ -91,7 +91,7 @@ func (g *group) add(s span) {
 	g.last = s.last
 }
 
-// forget removes the entries before first.
+// trimBefore discards the entries before index first.
 func (g *group) trimBefore(first uint64) {
 	for len(g.spans) > 0 && g.spans[0].last < first {
 		g.spans = slices.Delete(g.spans, 0, 1)
@@ -102,7 +102,7 @@ func (g *group) trimBefore(first uint64) {
 	g.first = first
 }
 
-// appendHeader appends the header of a segment: all groups, in order.
+// appendHeader appends a segment header, which holds the state of every group in order of ID.
 func appendHeader(to []byte, groups map[uint64]*group) []byte {
 	to = append(to, version...)
 	to = binary.AppendUvarint(to, uint64(len(groups)))

@@ -10,78 +10,78 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Options of a log; the zero value has the defaults.
+// Options configures a Log. The zero value selects the defaults.
 type Options struct {
-	// Segment is the size at which the log begins another segment, in bytes.
+	// SegmentSize is the size at which the log starts a new segment, in bytes.
 	SegmentSize int64
 }
 
-// Log is a node's log. Its methods may be called from any goroutine, but there may be only one Save at a
-// time for a group.
+// Log is a node's write-ahead log. It is safe for concurrent use, except that calls to Save for the same group must not
+// overlap.
 type Log struct {
 	fs          vfs.FS
 	segmentSize int64
 
 	mu        sync.Mutex
-	flushDone sync.Cond // a flush has ended
+	flushDone sync.Cond // signalled when a flush ends
 	err       error
 	flushing  bool
 	groups    map[uint64]*group
-	recovered map[uint64]*State // read at open, until Load
-	segments  []uint64          // on the disk, in order, without those in pending
-	stale     []string          // files of snapshots to be removed with the next flush
+	recovered map[uint64]*State // states that were read by Open and not yet returned by Load
+	segments  []uint64          // the segments on disk, in order, excluding those still in pending
+	stale     []string          // snapshot files to remove after the next flush
 
-	// The end of the log, with buffered records.
+	// The end of the log, including buffered records.
 	seq    uint64
 	offset int64
-	// Up to where the segment seq is durable, and up to where the last mark says so.
+	// The durable offset in segment seq, and the offset recorded by the last sync marker.
 	durable, marked int64
 
 	pending   []chunk
-	queued    uint64 // how many updates were buffered
-	synced    uint64 // how many of these are durable
+	queued    uint64 // total number of updates buffered so far
+	synced    uint64 // how many of those are durable
 	truncated int64
 
-	file vfs.File // of the segment that was written last; used by the flush under way
+	file vfs.File // the last segment written; used only by the flush in progress
 }
 
-// chunk has the buffered records for one segment; fresh: the segment begins with it.
+// chunk holds the buffered records for one segment.
 type chunk struct {
 	seq           uint64
 	startsSegment bool
 	buf           []byte
 }
 
-// Stats of a log.
+// Stats describes the state of a Log.
 type Stats struct {
-	Segments  int   // files
-	Buffered  int   // updates that are not durable yet
-	Truncated int64 // bytes of an unfinished write that open has cut off
+	Segments  int   // segment files on disk
+	Buffered  int   // updates that are not yet durable
+	Truncated int64 // bytes of a torn write that Open discarded
 }
 
-// Stats returns the log's present figures.
+// Stats returns the log's current statistics.
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return Stats{len(l.segments), int(l.queued - l.synced), l.truncated}
 }
 
-// Groups names the groups that the log knows, in order.
+// Groups returns the IDs of the groups in the log, in ascending order.
 func (l *Log) Groups() []uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Sorted(maps.Keys(l.groups))
 }
 
-// Load returns a group's state as of the opening of the log, an empty one for an unknown group. It may be
-// called once, before the group's first Save.
+// Load returns a group's state as of Open, or an empty state for an unknown group. It may be called only once per
+// group, before the group's first Save.
 func (l *Log) Load(id uint64) (State, error) {
 	l.mu.Lock()
 	s, known := l.recovered[id], l.groups[id] != nil
 	delete(l.recovered, id)
 	l.mu.Unlock()
 	switch {
-	case s == nil && known: // an empty state would forget votes
+	case s == nil && known: // Returning an empty state would lose the group's votes.
 		return State{}, fmt.Errorf("%w: group %d", ErrLoaded, id)
 	case s == nil:
 		return State{}, nil
@@ -93,7 +93,7 @@ func (l *Log) Load(id uint64) (State, error) {
 	return *s, err
 }
 
-// Save adds an update, and copies its data.
+// Save appends an update for a group. It copies the entries' data.
 func (l *Log) Save(id uint64, u Update) error {
 	l.mu.Lock()
 	g := l.groups[id]
@@ -124,7 +124,7 @@ func (l *Log) Save(id uint64, u Update) error {
 	return l.flush(u.Sync)
 }
 
-// Drop removes a group, durably.
+// Drop durably removes a group.
 func (l *Log) Drop(id uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,8 +140,8 @@ func (l *Log) Drop(id uint64) error {
 	return l.flush(true)
 }
 
-// add buffers an update, in records of bounded size. Those before the last one have only entries, and a
-// commit index that these reach.
+// bufferUpdate buffers an update, splitting it into records of bounded size. In all records but the last, the commit
+// index is capped at the entries written so far.
 func (l *Log) bufferUpdate(id uint64, g *group, u *Update) {
 	rest := *u
 	for size, i := 0, 0; i < len(rest.Entries); i++ {
@@ -161,21 +161,21 @@ func (l *Log) bufferUpdate(id uint64, g *group, u *Update) {
 
 func (l *Log) bufferPiece(id uint64, g *group, u *Update) {
 	l.buffer(kindUpdate, id, func(to []byte) []byte { return appendUpdate(to, u) })
-	l.groups[id] = g // after its records, as a header has the state before it
+	l.groups[id] = g // This must follow buffer, because a new segment's header must hold the state before the record.
 	if u.Snapshot != nil {
 		l.retireSnapshot(id, &g.snap, u.Snapshot)
 	}
 	g.apply(u, l.seq)
 }
 
-// retire lists the file of a snapshot for removal, unless the next snapshot has the same name.
+// retireSnapshot schedules a snapshot's file for removal, unless the next snapshot has the same name.
 func (l *Log) retireSnapshot(id uint64, s, next *Snapshot) {
 	if s.Index != 0 && (next == nil || snapshotName(id, s) != snapshotName(id, next)) {
 		l.stale = append(l.stale, snapshotName(id, s))
 	}
 }
 
-// buffer appends a record to the pending chunks. If the segment is full it begins the next one.
+// buffer appends a record to the pending chunks, starting a new segment first if the current one is full.
 func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 	if l.offset >= l.segmentSize {
 		l.beginSegment()
@@ -187,7 +187,7 @@ func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 	l.write(kind, id, payload)
 }
 
-// begin begins the next segment, with its header.
+// beginSegment starts the next segment and buffers its header.
 func (l *Log) beginSegment() {
 	l.seq++
 	l.offset, l.durable, l.marked = 0, 0, 0
@@ -205,8 +205,8 @@ func (l *Log) write(kind byte, id uint64, payload func([]byte) []byte) {
 	l.offset += int64(len(c.buf) - before)
 }
 
-// flush makes the buffered updates durable, if wait is set or there are flushAt bytes of them. While another
-// flush is under way, callers wait for its end. Then one of them writes the updates of all.
+// flush makes the buffered updates durable if wait is set or flushThreshold has been reached. If another flush is in
+// progress, callers wait for it, and one of them then writes the updates of all.
 func (l *Log) flush(wait bool) error {
 	if n := len(l.pending); !wait && (n == 0 || n == 1 && len(l.pending[0].buf) < flushThreshold) {
 		return nil
@@ -221,8 +221,8 @@ func (l *Log) flush(wait bool) error {
 	return l.err
 }
 
-// flushOnce writes and syncs the pending chunks, without the lock. Then it removes files that are not needed any
-// more, as the records that say so are durable.
+// flushOnce writes and syncs the pending chunks with the lock released. It then removes obsolete files, which is safe
+// once the records that replace them are durable.
 func (l *Log) flushOnce() {
 	chunks, upTo, seq, offset := l.pending, l.queued, l.seq, l.offset
 	obsolete, stale := l.obsoleteSegments(), l.stale
@@ -253,11 +253,11 @@ func (l *Log) flushOnce() {
 	l.flushDone.Broadcast()
 }
 
-// dead returns the segments on the disk without entries that a group needs.
+// obsoleteSegments returns the segments on disk that hold no entries that any group needs.
 func (l *Log) obsoleteSegments() []uint64 {
 	live := map[uint64]bool{l.seq: true}
 	if n := len(l.segments); n > 0 {
-		live[l.segments[n-1]] = true // the next one is not durable yet
+		live[l.segments[n-1]] = true // Its successor is not durable yet.
 	}
 	for _, g := range l.groups {
 		for _, s := range g.spans {
@@ -296,13 +296,13 @@ func (l *Log) writeOut(chunks []chunk) error {
 	return nil
 }
 
-// open opens the next segment's file for writing, after a sync of the last one.
+// createSegment creates the next segment's file and closes the previous one, which must have been synced.
 func (l *Log) createSegment(seq uint64) error {
 	f, err := l.fs.Create(segmentName(seq))
 	if err != nil {
 		return err
 	}
-	_ = f.Reserve(preallocateBytes) // else it may fail later
+	_ = f.Reserve(preallocateBytes) // Preallocation is best effort.
 	if l.file != nil {
 		if err := l.file.Close(); err != nil {
 			return err
@@ -312,8 +312,8 @@ func (l *Log) createSegment(seq uint64) error {
 	return nil
 }
 
-// remove removes files, and returns the segments that are gone. It is tried again for others: for segments by the
-// next flush, for snapshots at open.
+// remove deletes files, and returns the segments that were removed. Failed removals are retried by the next flush for
+// segments, and by Open for snapshots.
 func (l *Log) remove(obsolete []uint64, stale []string) []uint64 {
 	var removed []uint64
 	for _, s := range obsolete {
@@ -327,7 +327,7 @@ func (l *Log) remove(obsolete []uint64, stale []string) []uint64 {
 	return removed
 }
 
-// Close makes the buffered updates durable, and writes a mark.
+// Close makes the buffered updates durable, writes a final sync marker and closes the log.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

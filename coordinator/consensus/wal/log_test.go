@@ -119,7 +119,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 	snap := Snapshot{90, 1, []byte("conf"), []byte("state")}
 	save(t, l, 1, Update{Snapshot: &snap, First: 85, HardState: HardState{1, 1, 100}, Sync: true})
 	save(t, l, 1, Update{Entries: entries(1, 101, 101), Sync: true})
-	// Group 2 has an entry in the first segment; only that one and the last stay.
+	// Group 2 still has an entry in the first segment, so only that segment and the last few remain.
 	if few := len(segments(t, fs)); many < 10 || few > 6 || segments(t, fs)[0] != segmentName(1) {
 		t.Fatalf("%d segments, then %v", many, segments(t, fs))
 	}
@@ -127,7 +127,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 	want(t, load(t, l, 1), State{HardState{1, 1, 100}, snap, entries(1, 85, 101)})
 	want(t, load(t, l, 2), State{Entries: entries(1, 1, 1)})
 
-	// A snapshot that comes from elsewhere replaces the log.
+	// A snapshot from the leader replaces the log.
 	next := Snapshot{500, 7, []byte("other"), []byte("state 2")}
 	save(t, l, 1, Update{Snapshot: &next, Reset: true, Entries: entries(7, 501, 502), HardState: HardState{7, 0, 500}, Sync: true})
 	if err := l.Drop(2); err != nil {
@@ -140,7 +140,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 	}
 	names, _ := l.fs.List()
 	if len(names) > 4 {
-		t.Fatalf("still there: %v", names)
+		t.Fatalf("files were not removed: %v", names)
 	}
 	l = open(t, l.fs, 512)
 	want(t, load(t, l, 1), State{HardState{7, 0, 500}, next, entries(7, 501, 512)})
@@ -157,15 +157,15 @@ func TestInvalidUpdates(t *testing.T) {
 		u   Update
 		err error
 	}{
-		"gap after":     {Update{Entries: entries(1, 7, 8)}, ErrGap},
-		"before first":  {Update{Entries: entries(1, 2, 8)}, ErrGap},
-		"gap inside":    {Update{Entries: append(entries(1, 6, 6), entries(1, 8, 8)...)}, ErrGap},
-		"first beyond":  {Update{First: 7}, ErrGap},
-		"old snapshot":  {Update{Snapshot: &Snapshot{Index: 2}}, ErrGap},
-		"only reset":    {Update{Reset: true}, ErrGap},
-		"reset and gap": {Update{Reset: true, Snapshot: &Snapshot{Index: 9}, Entries: entries(1, 6, 6)}, ErrGap},
-		"entry":         {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
-		"conf":          {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
+		"gap after":                {Update{Entries: entries(1, 7, 8)}, ErrGap},
+		"before first":             {Update{Entries: entries(1, 2, 8)}, ErrGap},
+		"gap inside":               {Update{Entries: append(entries(1, 6, 6), entries(1, 8, 8)...)}, ErrGap},
+		"first beyond the end":     {Update{First: 7}, ErrGap},
+		"old snapshot":             {Update{Snapshot: &Snapshot{Index: 2}}, ErrGap},
+		"reset without a snapshot": {Update{Reset: true}, ErrGap},
+		"reset and gap":            {Update{Reset: true, Snapshot: &Snapshot{Index: 9}, Entries: entries(1, 6, 6)}, ErrGap},
+		"entry":                    {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
+		"conf":                     {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
 	} {
 		if err := l.Save(1, c.u); !errors.Is(err, c.err) {
 			t.Errorf("%s: %v", name, err)
@@ -174,8 +174,8 @@ func TestInvalidUpdates(t *testing.T) {
 	save(t, l, 1, Update{Entries: entries(2, 4, 4), Sync: true})
 }
 
-// TestLargeUpdate: many entries go in pieces, none of which has a commit that the
-// entries so far do not reach.
+// TestLargeUpdate verifies that a large update is split into pieces, none of which has a commit index beyond its
+// entries.
 func TestLargeUpdate(t *testing.T) {
 	const segment = 16 << 20 // All entries must fit into the segment that the test truncates.
 	fs := vfs.NewMemory()
@@ -192,12 +192,12 @@ func TestLargeUpdate(t *testing.T) {
 		fs.SetFile(segmentName(1), whole[:size])
 		s := load(t, open(t, fs, segment), 1)
 		if n := len(s.Entries); n == 0 || n == 12 || s.Commit > uint64(n) {
-			t.Fatalf("cut at %d of %d: %d entries, commit %d", size, len(whole), n, s.Commit)
+			t.Fatalf("truncated at %d of %d: %d entries, commit %d", size, len(whole), n, s.Commit)
 		}
 	}
 }
 
-// TestTornTail cuts a segment at every byte: what was whole is there, nothing else.
+// TestTornTail truncates a segment at every offset, and verifies that exactly the complete records survive.
 func TestTornTail(t *testing.T) {
 	fs := vfs.NewMemory()
 	l := open(t, fs, 0)
@@ -219,20 +219,20 @@ func TestTornTail(t *testing.T) {
 		full := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
 		s := load(t, l, 1)
 		if s.Term != full || full > 0 && len(s.Entries) != int(full)+1 {
-			t.Fatalf("cut at %d: %+v, want %d updates", cut, s, full)
+			t.Fatalf("truncated at %d: %+v, want %d updates", cut, s, full)
 		}
 		if cut >= header && l.Stats().Truncated != int64(cut-max(header, lastEnd(whole, cut))) {
-			t.Fatalf("cut at %d: %d bytes cut off", cut, l.Stats().Truncated)
+			t.Fatalf("truncated at %d: Open discarded %d bytes", cut, l.Stats().Truncated)
 		}
-		// And it goes on from there.
+		// The log must accept further updates.
 		save(t, l, 1, Update{Entries: entries(99, full+1, full+1), HardState: HardState{99, 0, 0}, Sync: true})
 		if s := load(t, open(t, fs.AfterPowerLoss(uint64(cut)), 0), 1); s.Term != 99 || s.Entries[full].Term != 99 {
-			t.Fatalf("cut at %d: %+v afterwards", cut, s)
+			t.Fatalf("truncated at %d: %+v after a further update", cut, s)
 		}
 	}
 }
 
-// lastEnd is where the last whole record ends that begins before cut.
+// lastEnd returns the end of the last complete record before cut.
 func lastEnd(whole []byte, cut int) int {
 	at := 0
 	for {
@@ -244,8 +244,8 @@ func lastEnd(whole []byte, cut int) int {
 	}
 }
 
-// TestCorruption flips every byte of a log with two segments: open says so, unless
-// the byte is of the last write.
+// TestCorruption flips a bit in every byte of a log with two segments. The corruption must be reported, unless the byte
+// belongs to the last write.
 func TestCorruption(t *testing.T) {
 	fs := vfs.NewMemory()
 	l := open(t, fs, 600)
@@ -279,12 +279,12 @@ func TestCorruption(t *testing.T) {
 			case err == nil && name == newest && l.Stats().Truncated > 0 && s.Commit == 14 && s.Snapshot.Index == 0:
 				cut++
 			default:
-				t.Fatalf("byte %d of %s: %v, %+v; the whole was %+v", i, name, err, s, whole)
+				t.Fatalf("byte %d of %s: %v, %+v; the intact state is %+v", i, name, err, s, whole)
 			}
 		}
 	}
 	if cut == 0 || refused < 5*cut {
-		t.Fatalf("%d refused, %d taken for torn", refused, cut)
+		t.Fatalf("%d corruptions detected, %d treated as torn writes", refused, cut)
 	}
 	for _, name := range names {
 		copied := fs.AfterPowerLoss(0)
@@ -297,7 +297,7 @@ func TestCorruption(t *testing.T) {
 	}
 }
 
-// TestGroupCommit: what comes while a sync is under way shares the next one.
+// TestGroupCommit verifies that updates that arrive during a sync share the next one.
 func TestGroupCommit(t *testing.T) {
 	fs := vfs.NewMemory()
 	l := open(t, fs, 0)
@@ -328,7 +328,7 @@ func TestGroupCommit(t *testing.T) {
 	close(goOn)
 	all.Wait()
 	if n := fs.Syncs() - before; n != 2 {
-		t.Fatalf("%d syncs", n)
+		t.Fatalf("%d syncs, want 2", n)
 	}
 	l = open(t, fs.AfterPowerLoss(9), 0)
 	for id := range uint64(21) {
@@ -336,7 +336,7 @@ func TestGroupCommit(t *testing.T) {
 	}
 }
 
-// TestFailedSyncIsFinal: after one, nothing is promised any more.
+// TestFailedSyncIsFinal verifies that the log rejects all writes after a failed sync.
 func TestFailedSyncIsFinal(t *testing.T) {
 	fs, broken := vfs.NewMemory(), errors.New("broken disk")
 	l := open(t, fs, 0)
@@ -378,14 +378,14 @@ func TestDirectoryIsLocked(t *testing.T) {
 	_ = dir.Close()
 }
 
-// TestRecordsHavePlaces: a good record is none elsewhere.
+// TestRecordIsBoundToPosition verifies that a record is valid only in its own segment and at its own offset.
 func TestRecordIsBoundToPosition(t *testing.T) {
 	b := appendRecord(make([]byte, 64), 5, 64, kindDrop, 9, nil)
 	if body := readRecord(b, 5, 64); len(body) != 2 || body[0] != kindDrop {
 		t.Fatal(body)
 	}
 	if readRecord(b, 6, 64) != nil || readRecord(b[32:], 5, 32) != nil {
-		t.Fatal("found in another place")
+		t.Fatal("the record is valid at a different position")
 	}
 }
 

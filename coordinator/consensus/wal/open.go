@@ -16,7 +16,7 @@ const segmentSuffix = ".wal"
 
 func segmentName(seq uint64) string { return fmt.Sprintf("%016x%s", seq, segmentSuffix) }
 
-// Open reads the log in fs, or begins one in an empty directory.
+// Open reads the log in fs, or creates one if the directory is empty.
 func Open(fs vfs.FS, o Options) (*Log, error) {
 	if o.SegmentSize <= 0 {
 		o.SegmentSize = DefaultSegmentSize
@@ -49,7 +49,7 @@ func segmentNumbers(names []string) ([]uint64, error) {
 		}
 		seq, err := strconv.ParseUint(digits, 16, 64)
 		if err != nil || segmentName(seq) != name {
-			return nil, corrupt("a segment named %s", name)
+			return nil, corrupt("invalid segment name %s", name)
 		}
 		seqs = append(seqs, seq)
 	}
@@ -57,16 +57,16 @@ func segmentNumbers(names []string) ([]uint64, error) {
 	return seqs, nil
 }
 
-// content is what a segment holds.
+// segmentContent is the result of reading one segment.
 type segmentContent struct {
-	groups  map[uint64]*group           // after it
-	entries map[uint64]map[uint64]Entry // by group and index, as written last
-	offset  int64                       // its end
+	groups  map[uint64]*group           // the groups' states at the end of the segment
+	entries map[uint64]map[uint64]Entry // the latest version of each entry, by group and index
+	offset  int64                       // end of the last valid record
 	marked  int64
 }
 
-// replay reads the segments, cuts the end of the newest, and finds the state of all
-// groups. It returns the segments that count.
+// replay reads the segments, truncates a torn write in the newest, and reconstructs the state of every group. It
+// returns the segments that remain.
 func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 	read := map[uint64]*segmentContent{}
 	for i := len(seqs) - 1; i >= 0; i-- {
@@ -75,7 +75,7 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c == nil { // its beginning was not finished: it holds nothing
+		if c == nil { // Its header was never completed, so it holds nothing.
 			seqs = seqs[:i]
 			continue
 		}
@@ -92,14 +92,14 @@ func (l *Log) replay(seqs []uint64) ([]uint64, error) {
 			for ; next >= sp.first && next <= sp.last; next++ {
 				e, ok := read[sp.seq].entry(id, next)
 				if !ok {
-					return nil, corrupt("entry %d of group %d is not in segment %d", next, id, sp.seq)
+					return nil, corrupt("entry %d of group %d is missing from segment %d", next, id, sp.seq)
 				}
-				e.Data = bytes.Clone(e.Data) // not to hold on to the whole segment
+				e.Data = bytes.Clone(e.Data) // Avoid retaining the whole segment.
 				s.Entries = append(s.Entries, e)
 			}
 		}
 		if next != g.last+1 {
-			return nil, corrupt("group %d has entries %d to %d, not %d", id, g.first, next-1, g.last)
+			return nil, corrupt("group %d has entries %d to %d, but should end at %d", id, g.first, next-1, g.last)
 		}
 		l.recovered[id] = s
 	}
@@ -114,8 +114,8 @@ func (c *segmentContent) entry(group, index uint64) (Entry, bool) {
 	return e, ok
 }
 
-// read reads one segment. The newest one's unfinished end is cut off; nil means
-// that there was nothing but that.
+// readSegment reads one segment. If it is the newest, a torn write at its end is truncated, and the result is nil if
+// nothing else remains.
 func (l *Log) readSegment(seq uint64, newest bool) (*segmentContent, error) {
 	name := segmentName(seq)
 	b, err := l.fs.ReadFile(name)
@@ -129,13 +129,13 @@ func (l *Log) readSegment(seq uint64, newest bool) (*segmentContent, error) {
 			break
 		}
 		if !c.applyRecord(seq, body) {
-			return nil, corrupt("%s: record at %d does not read", name, c.offset)
+			return nil, corrupt("%s: cannot decode record at offset %d", name, c.offset)
 		}
 		c.offset += frameSize + int64(len(body))
 	}
 	if rest := int64(len(b)) - c.offset; rest > 0 || c.offset == 0 {
 		if !newest || syncedOffsetAfter(b, seq, c.offset) > c.offset {
-			return nil, corrupt("%s: bad record at %d of %d", name, c.offset, len(b))
+			return nil, corrupt("%s: invalid record at offset %d of %d", name, c.offset, len(b))
 		}
 		l.truncated += rest
 		if c.offset == 0 {
@@ -148,7 +148,7 @@ func (l *Log) readSegment(seq uint64, newest bool) (*segmentContent, error) {
 	return c, nil
 }
 
-// take takes over a record, false if it does not read.
+// applyRecord decodes and applies one record, and reports whether it was valid.
 func (c *segmentContent) applyRecord(seq uint64, body []byte) bool {
 	d := decoder{b: body}
 	kind, id := d.byte(), d.uvarint()
@@ -190,7 +190,7 @@ func (c *segmentContent) applyRecord(seq uint64, body []byte) bool {
 	return !d.bad && len(d.b) == 0
 }
 
-// start makes the log ready for writing.
+// start prepares the log for writing.
 func (l *Log) start(seqs []uint64) error {
 	l.segments = slices.Clone(seqs)
 	if len(seqs) == 0 {
@@ -200,7 +200,7 @@ func (l *Log) start(seqs []uint64) error {
 		l.queued++
 		return l.flush(true)
 	}
-	// A crash may have left what it had written, but not synced: it counts from now on.
+	// A crash may have left records that were written but not synced. Sync them now, because they have been replayed.
 	f, err := l.fs.Append(segmentName(l.seq))
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func (l *Log) start(seqs []uint64) error {
 	return errors.Join(f.Sync(), l.fs.SyncDir())
 }
 
-// sweep removes files that nothing names: of a crash between two steps.
+// removeOrphans removes files that no record refers to, which a crash between two steps can leave behind.
 func (l *Log) removeOrphans(names []string) error {
 	known := map[string]bool{}
 	for id, g := range l.groups {

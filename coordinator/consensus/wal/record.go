@@ -5,9 +5,9 @@ import (
 	"hash/crc32"
 )
 
-// A record is: length of the body (4 bytes), CRC32C (4 bytes), body. The body
-// begins with a kind and a group. The CRC also covers the segment's number and the
-// record's offset, so that a record counts only in its place.
+// A record consists of the body's length (4 bytes), a CRC32C (4 bytes) and the body, which starts with a kind and a
+// group ID. The CRC also covers the segment number and the record's offset, so a record is valid only at its original
+// position.
 const frameSize = 8
 
 const (
@@ -17,10 +17,10 @@ const (
 	kindDrop
 )
 
-// markBody is the size of a mark's body: kind, group 0 and an offset of 8 bytes.
+// syncMarkerSize is the size of a sync marker's body: the kind, group 0 and an 8-byte offset.
 const syncMarkerSize = 10
 
-// version begins every header.
+// version is the prefix of every segment header.
 const version = "troupe wal 1\n"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -32,7 +32,7 @@ func checksum(seq uint64, offset int64, body []byte) uint32 {
 	return crc32.Update(crc32.Checksum(position[:], castagnoli), castagnoli, body)
 }
 
-// appendRecord appends the record that body makes, for this place.
+// appendRecord appends a record that will be stored at the given offset of segment seq.
 func appendRecord(to []byte, seq uint64, offset int64, kind byte, group uint64, payload func([]byte) []byte) []byte {
 	at := len(to)
 	to = append(to, make([]byte, frameSize)...)
@@ -47,8 +47,7 @@ func appendRecord(to []byte, seq uint64, offset int64, kind byte, group uint64, 
 	return to
 }
 
-// record returns the body of the record at offset of a segment's bytes, nil if
-// there is no good one.
+// readRecord returns the body of the record at offset in segment b, or nil if there is no valid record there.
 func readRecord(b []byte, seq uint64, offset int64) []byte {
 	b = b[offset:]
 	if len(b) < frameSize {
@@ -65,8 +64,7 @@ func readRecord(b []byte, seq uint64, offset int64) []byte {
 	return body
 }
 
-// markedAfter returns how far marks that stand after offset say that the segment
-// was durable, 0 if there is none.
+// syncedOffsetAfter returns the highest durable offset in any sync marker that follows offset, or 0 if there is none.
 func syncedOffsetAfter(b []byte, seq uint64, offset int64) int64 {
 	var most int64
 	for at := offset + 1; at+frameSize+syncMarkerSize <= int64(len(b)); at++ {
@@ -80,7 +78,7 @@ func syncedOffsetAfter(b []byte, seq uint64, offset int64) int64 {
 	return most
 }
 
-// decoder reads a body from its beginning; bad remembers that it did not suffice.
+// decoder reads a record's body. It sets bad if the body is truncated or malformed.
 type decoder struct {
 	b   []byte
 	bad bool
@@ -106,7 +104,7 @@ func (d *decoder) byte() byte {
 	return v
 }
 
-// bytes returns a part of the body, not a copy.
+// bytes returns a length-prefixed slice that aliases the body.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {
@@ -118,7 +116,7 @@ func (d *decoder) bytes() []byte {
 	return v
 }
 
-// count is a number of things that take at least a byte each.
+// count reads a number of elements, each of which must take at least one byte.
 func (d *decoder) count() int {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {
@@ -140,7 +138,7 @@ func appendHardState(to []byte, h HardState) []byte {
 
 func (d *decoder) hardState() HardState { return HardState{d.uvarint(), d.uvarint(), d.uvarint()} }
 
-// appendMeta appends a snapshot without its data, which is in a file.
+// appendMeta appends a snapshot's metadata. Its data is stored in a separate file.
 func appendMeta(to []byte, s *Snapshot) []byte {
 	to = binary.AppendUvarint(to, s.Index)
 	to = binary.AppendUvarint(to, s.Term)
@@ -151,7 +149,7 @@ func (d *decoder) meta() Snapshot {
 	return Snapshot{Index: d.uvarint(), Term: d.uvarint(), Conf: append([]byte(nil), d.bytes()...)}
 }
 
-// The parts that an update's record may have.
+// Flags for the optional parts of an update record.
 const (
 	hasSnapshot = 1 << iota
 	hasReset
@@ -188,7 +186,7 @@ func appendUpdate(to []byte, u *Update) []byte {
 	return to
 }
 
-// update reads what appendUpdate has written. Data is not copied.
+// update decodes the output of appendUpdate. The entries' data aliases the body.
 func (d *decoder) update() Update {
 	var u Update
 	flags := d.byte()

@@ -17,7 +17,7 @@ func snapshotName(id uint64, s *Snapshot) string {
 	return fmt.Sprintf("%016x-%016x-%016x.snapshot", id, s.Index, s.Term)
 }
 
-// snapshotHead is all of a snapshot's file but the data.
+// snapshotHeader returns the header that precedes the data in a snapshot file.
 func snapshotHeader(id uint64, s *Snapshot) []byte {
 	head := []byte(snapshotMagic)
 	for _, v := range []uint64{id, s.Index, s.Term, uint64(len(s.Data))} {
@@ -27,7 +27,7 @@ func snapshotHeader(id uint64, s *Snapshot) []byte {
 	return binary.LittleEndian.AppendUint32(head, crc)
 }
 
-// writeSnapshot writes the file of a snapshot, durably, before a record names it.
+// writeSnapshot durably writes a snapshot file. It must be called before a record refers to the file.
 func writeSnapshot(fs vfs.FS, id uint64, s *Snapshot) error {
 	tempName := fmt.Sprintf("%s%016x", tempPrefix, id)
 	f, err := fs.Create(tempName)
@@ -56,7 +56,7 @@ func writeSnapshot(fs vfs.FS, id uint64, s *Snapshot) error {
 	return nil
 }
 
-// readSnapshot returns the data of a snapshot.
+// readSnapshot reads and verifies a snapshot's data.
 func readSnapshot(fs vfs.FS, id uint64, s *Snapshot) ([]byte, error) {
 	name := snapshotName(id, s)
 	b, err := fs.ReadFile(name)
@@ -65,11 +65,11 @@ func readSnapshot(fs vfs.FS, id uint64, s *Snapshot) ([]byte, error) {
 	}
 	n := len(snapshotHeader(id, &Snapshot{}))
 	if len(b) < n {
-		return nil, corrupt("snapshot %s: %d bytes", name, len(b))
+		return nil, corrupt("snapshot %s: truncated to %d bytes", name, len(b))
 	}
 	read := Snapshot{Index: s.Index, Term: s.Term, Data: b[n:]}
 	if string(snapshotHeader(id, &read)) != string(b[:n]) {
-		return nil, corrupt("snapshot %s: checksum", name)
+		return nil, corrupt("snapshot %s: checksum mismatch", name)
 	}
 	return read.Data, nil
 }

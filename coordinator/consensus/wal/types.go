@@ -6,28 +6,29 @@ import (
 )
 
 const (
-	// MaxRecord bounds one record: the header of many groups is the longest.
+	// MaxRecord is the maximum size of a record, in bytes. The largest records are headers with many groups.
 	MaxRecord = 1 << 30
-	// MaxGroups bounds the groups of one log, all of which are in each header.
+	// MaxGroups limits the groups in a log, because every header lists all of them.
 	MaxGroups = 4096
-	// MaxConf bounds the configuration of one snapshot, which is in headers too.
+	// MaxConf limits the size of a snapshot's configuration, which is also stored in every header.
 	MaxConf = 64 << 10
-	// MaxEntry bounds the data of one entry.
+	// MaxEntry is the maximum size of an entry's data, in bytes.
 	MaxEntry = 8 << 20
-	// MaxSnapshot bounds the data of one snapshot, which is held in memory.
+	// MaxSnapshot limits the size of a snapshot's data, which is held in memory.
 	MaxSnapshot = 256 << 20
-	// DefaultSegment is the default of Options.Segment.
+	// DefaultSegmentSize is the default for Options.SegmentSize.
 	DefaultSegmentSize = 4 << 20
 
-	// reserved is how many bytes of a new segment get their room on the disk at once. So the log goes on for long while
-	// the disk is full of other things.
+	// preallocateBytes is the disk space reserved for each new segment, which lets the log keep working for a long time
+	// after other files have filled the disk.
 	preallocateBytes = 4 << 20
 
-	// pieceSize is how many bytes of entries an update puts into one record, and
-	// entryOverhead what an entry takes besides its data.
+	// pieceSize is the size of the entries at which an update is split into another record. entryOverhead is the size
+	// that is counted for each entry in addition to its data.
 	pieceSize     = 4 << 20
 	entryOverhead = 32
-	// flushAt is after how many bytes updates are written for which nobody waits.
+	// flushThreshold is the number of buffered bytes at which updates are written even though no caller is waiting for
+	// them.
 	flushThreshold = 256 << 10
 )
 
@@ -35,11 +36,11 @@ var (
 	// ErrCorrupt means that a durable part of the log is damaged.
 	ErrCorrupt = errors.New("wal: corrupt")
 	// ErrTooLarge means that an entry, configuration or snapshot exceeds its limit.
-	ErrTooLarge = errors.New("wal: too large")
+	ErrTooLarge = errors.New("wal: size limit exceeded")
 	// ErrGap means that entries do not continue a group's log.
 	ErrGap = errors.New("wal: entries do not continue the log")
-	// ErrLoaded means that a group was loaded or changed since the log was opened.
-	ErrLoaded = errors.New("wal: loaded before")
+	// ErrLoaded means that a group has already been loaded or modified since the log was opened.
+	ErrLoaded = errors.New("wal: group already loaded")
 	// ErrClosed means that the log is closed.
 	ErrClosed = errors.New("wal: closed")
 )
@@ -48,49 +49,48 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// Entry is one entry of a group's raft log.
+// Entry is one entry in a group's Raft log.
 type Entry struct {
 	Index, Term uint64
-	Type        uint8 // the driver's
+	Type        uint8 // opaque to this package
 	Data        []byte
 }
 
-// HardState is what a replica must never forget.
+// HardState is the Raft state that a node must persist.
 type HardState struct{ Term, Vote, Commit uint64 }
 
-// Snapshot is a group's state after the entry Index; Conf is the configuration
-// then, in the driver's encoding.
+// Snapshot is a group's state after the entry at Index. Conf is the configuration at that point, in an encoding that is
+// opaque to this package.
 type Snapshot struct {
 	Index, Term uint64
 	Conf        []byte
 	Data        []byte
 }
 
-// Update is an addition to the log of a group. After a crash the log has all of it or nothing. Only very many
-// entries are added in pieces, the first ones first.
+// Update is an addition to a group's log. It is atomic across a crash, except that a very large batch of entries is
+// split into pieces, of which a prefix may survive.
 type Update struct {
-	// Snapshot, if not nil, replaces the group's snapshot. With Reset it also
-	// replaces the log: entries before this update are not part of it any more.
+	// Snapshot, if not nil, replaces the group's snapshot. If Reset is set, all existing entries are discarded too.
 	Snapshot *Snapshot
 	Reset    bool
-	// Entries replace the log from the first one's index on.
+	// Entries replace the log from the index of the first one onward.
 	Entries []Entry
-	// First, if not 0, is the first entry that is still needed.
+	// First, if not 0, is the index of the first entry that is still needed.
 	First uint64
-	// HardState is unchanged if it is zero.
+	// HardState replaces the saved hard state, unless it is zero.
 	HardState HardState
-	// Sync makes the update durable before Save returns. Otherwise it becomes durable with a later one.
+	// Sync makes the update durable before Save returns. Otherwise it becomes durable with a later flush.
 	Sync bool
 }
 
-// State is the state of a group in the log.
+// State is a group's saved state.
 type State struct {
 	HardState
-	Snapshot Snapshot // Index 0: none
-	Entries  []Entry  // without gaps
+	Snapshot Snapshot // Index is 0 if there is no snapshot
+	Entries  []Entry  // contiguous
 }
 
-// Empty tells whether there is nothing.
+// Empty reports whether nothing has been saved for the group.
 func (s *State) Empty() bool {
 	return s.HardState == HardState{} && s.Snapshot.Index == 0 && len(s.Entries) == 0
 }

@@ -1,9 +1,12 @@
-// Package takeover is what an heir and its holders do with their copies of a dead process's log. It has no goroutine, clock or socket:
-// package partner runs it over links, and the simulator over its own.
+// Package failover reconciles the replicas of a failed primary before one of them is promoted. It has no goroutines,
+// clocks or sockets: package replication runs it over real links, and the simulator over simulated ones.
 //
-// With three copies or more, some partners of an heir have the dead process's log too: the holders. Each has got another part of
-// its end, which nobody was told of. Before the heir opens the shards all take the longest of these logs, and the holders make what
-// has come of it a part of their copies of the heir. So nothing is copied, and the heir may die at any moment.
+// With a replication factor of three or more, some of the promotion candidate's own replicas also hold the failed
+// primary's log. These are the surviving replicas. Each may have received a different amount of the log's
+// unacknowledged tail. Before the candidate opens the shards, all of them extend their logs to the longest one, and
+// each survivor merges the result into its replica of the candidate. No shard has to be copied, and the candidate
+// itself may fail at any point.
 //
-// Where that fails the heir ends the link. Then it acknowledges nothing until the catalog has dropped the holder.
+// If a survivor cannot be reconciled, the candidate closes its link. The candidate then acknowledges no writes until
+// the catalog has removed that survivor from the in-sync set.
 package failover

@@ -11,56 +11,59 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Copy is what a node has of another process's log.
+// Replica is a node's replica of another incarnation's log.
 type Replica interface {
-	// Freeze makes the copy take nothing more from its owner; false: the copy has ended.
+	// Freeze stops the replica from accepting data from its primary. It returns false if the replica has already
+	// finished.
 	Freeze() bool
-	// With calls f once all that has come is carried out, unless the copy has ended.
+	// WithLog calls f once all received records have been applied. It does nothing if the replica has finished.
 	WithLog(f func(Log))
-	// End ends the copy, and returns what it has come to.
+	// Finish stops the replica and returns its final state, which the caller owns.
 	Finish() (*replay.State, error)
 }
 
-// Log is a Copy during With.
+// Log gives access to a Replica during a call to WithLog.
 type Log interface {
 	Standby() *standby.Standby
-	// Position tells how far it has the log.
+	// Position returns the log position that the replica has reached.
 	Position() uint64
-	// After returns the records after a position, or none if some of them are not kept.
+	// After returns the records after position, or nothing if some of them are no longer retained.
 	After(position uint64) []byte
-	// Append carries out records that begin at Position.
+	// Append applies records that start at Position.
 	Append(records []byte)
 }
 
-// Copies returns a node's copy of a process's log, nil if it has none.
+// ReplicaLookup returns the node's replica of the given incarnation, or nil if it has none.
 type ReplicaLookup func(topology.IncarnationID) Replica
 
-// Link leads from the heir to a partner.
+// Link is a connection from the promotion candidate to one of its replicas.
 type Link interface {
-	// Ask returns what Answer returns at the partner; false: that has refused, or is silent.
+	// Request calls Respond on the remote node and returns its result. It returns false if the node refuses or does not
+	// respond.
 	Request(s *Message, merge bool) (Message, bool)
-	// End ends the link, as the partner's copy cannot be made the same as the heir's.
+	// Close closes the link because the remote replica cannot be reconciled with the candidate's.
 	Close()
 }
 
-// Links are those of a node, by the processes of its partners.
+// Links holds a node's links, keyed by the incarnation of the replica.
 type Links map[topology.IncarnationID]Link
 
-// Share is a question to a holder, or its answer. Two versions must read it alike.
+// Message is a request to a surviving replica, or its response. Its encoding must stay compatible across versions.
 type Message struct {
 	Of       topology.IncarnationID
-	Epochs   map[int]uint64 // the shards that are taken over, with their new epochs
-	Position uint64         // how far the sender has the log
-	Records  []byte         // the last ones, which the other side lacks
+	Epochs   map[int]uint64 // the shards being promoted, with their new epochs
+	Position uint64         // the sender's log position
+	Records  []byte         // the latest records, which the receiver lacks
 }
 
-// holder is a partner that has shards which are taken over.
+// survivor is a replica of the candidate that also holds shards that are being promoted.
 type survivor struct {
 	Link
 	msg Message
 }
 
-// Shards returns the shards that this node takes over from a process, with their epochs: those of a holder, or all, if that is 0.
+// PromotedShards returns the shards that this node takes over from the failed incarnation, with their epochs. If
+// survivorID is not 0, it returns only the shards that this survivor holds.
 func PromotedShards(d *topology.Topology, failed, survivorID topology.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
@@ -71,7 +74,7 @@ func PromotedShards(d *topology.Topology, failed, survivorID topology.Incarnatio
 	return epochs
 }
 
-// holders returns the holders of what this node takes over from a process.
+// survivors returns the surviving replicas of the shards that this node takes over from the failed incarnation.
 func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID) (all []*survivor) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
 		if epochs := PromotedShards(d, failed, at); len(epochs) > 0 {
@@ -81,14 +84,16 @@ func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID
 	return all
 }
 
-// EndHolders ends the links to the holders of what this node takes over from a process.
+// CloseSurvivors closes the links to the surviving replicas of the shards that this node takes over from the failed
+// incarnation.
 func (links Links) CloseSurvivors(d *topology.Topology, failed topology.IncarnationID) {
 	for _, h := range links.survivors(d, failed) {
 		h.Close()
 	}
 }
 
-// Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
+// Promote runs the candidate's side of a failover. It reconciles and finishes c, the frozen replica of the failed
+// incarnation, and returns the recovered state.
 func Promote(d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (*replay.State, error) {
 	all, err := collectShards(d, failed, c, lookup, links)
 	if all != nil {
@@ -97,7 +102,7 @@ func Promote(d *topology.Topology, failed topology.IncarnationID, c Replica, loo
 	return all, err
 }
 
-// gather is Take for the shards, and the sagas of the logs that these come from.
+// collectShards recovers the promoted shards and the transactions in the logs that they come from.
 func collectShards(d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (all *replay.State, err error) {
 	missing := missingShards(d, c, PromotedShards(d, failed, 0))
 	if len(missing) == 0 {
@@ -105,7 +110,8 @@ func collectShards(d *topology.Topology, failed topology.IncarnationID, c Replic
 		return c.Finish()
 	}
 	links.CloseSurvivors(d, failed)
-	for _, f := range slices.Backward(d.PreviousIncarnations) { // it has died before it shared what it took over itself
+	// The primary failed before it had replicated shards that it had itself taken over.
+	for _, f := range slices.Backward(d.PreviousIncarnations) {
 		earlier := lookup(f.IncarnationID)
 		if f.SourceLog != failed || f.IncarnationID == failed || earlier == nil {
 			continue
@@ -120,8 +126,9 @@ func collectShards(d *topology.Topology, failed topology.IncarnationID, c Replic
 	return all, errors.Join(err, finishErr)
 }
 
-// recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
-// without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
+// inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one had taken over
+// from, as far as this node still holds their logs. An incarnation without shards has no surviving replicas, so these
+// outcomes are missing from its successor's log if the successor failed right away.
 func inheritedOutcomes(d *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
 		earlier := lookup(f.IncarnationID)
@@ -139,7 +146,8 @@ func inheritedOutcomes(d *topology.Topology, failed topology.IncarnationID, look
 	return committed
 }
 
-// lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
+// missingShards returns the shards in epochs whose data c does not hold. Data from an earlier assignment or from an
+// aborted move does not count.
 func missingShards(d *topology.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.WithLog(func(l Log) {
@@ -148,7 +156,7 @@ func missingShards(d *topology.Topology, c Replica, epochs map[int]uint64) map[i
 	return rest
 }
 
-// share makes c and the holders' copies the same.
+// reconcile extends c and the survivors' replicas to the longest of their logs, and has each survivor merge the result.
 func reconcile(c Replica, survivors []*survivor) {
 	positions := map[*survivor]uint64{}
 	for _, h := range survivors {
@@ -166,7 +174,7 @@ func reconcile(c Replica, survivors []*survivor) {
 	}
 }
 
-// ask asks a holder, and ends its link unless it agrees.
+// request sends the current message to a survivor, and closes its link unless it accepts.
 func (h *survivor) request(merge bool) (response Message, ok bool) {
 	if response, ok = h.Request(&h.msg, merge); !ok {
 		h.Close()
@@ -174,8 +182,9 @@ func (h *survivor) request(merge bool) (response Message, ok bool) {
 	return response, ok
 }
 
-// Answer is a holder's part. dead is its copy of the dead process's log, heir that of the heir's, which the caller may use. With inherits
-// the first becomes a part of the second. false is a refusal.
+// Respond runs a surviving replica's side of a failover. dead is its replica of the failed incarnation, and candidate
+// is its replica of the promotion candidate, to which the caller must have exclusive access. If merge is set, dead is
+// merged into candidate. ok is false if the survivor refuses.
 func Respond(candidate *standby.Standby, dead Replica, s *Message, merge bool) (response Message, ok bool) {
 	if dead == nil || !dead.Freeze() {
 		return Message{}, false
@@ -192,7 +201,7 @@ func Respond(candidate *standby.Standby, dead Replica, s *Message, merge bool) (
 	return response, ok
 }
 
-// inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
+// mergeInto finishes dead and moves the given shards and its transactions into another replica.
 func mergeInto(into *standby.Standby, dead Replica, failed topology.IncarnationID, epochs map[int]uint64) error {
 	all, err := dead.Finish()
 	if err == nil {
@@ -201,9 +210,10 @@ func mergeInto(into *standby.Standby, dead Replica, failed topology.IncarnationI
 	return err
 }
 
-// hasAll tells whether a copy has data of these shards. A holder may not have the directory yet that would tell which it must be.
+// hasAll reports whether a replica holds data for all the given shards. It does not check their epochs, because a
+// survivor may not have received the new topology yet.
 func hasAll(l Log, epochs map[int]uint64) bool {
-	for n := range epochs { // the order has no effect
+	for n := range epochs { // iteration order does not matter
 		if l.Standby().Retained(n) == (topology.StoredShard{Shard: n}) {
 			return false
 		}
@@ -211,14 +221,15 @@ func hasAll(l Log, epochs map[int]uint64) bool {
 	return true
 }
 
-// extend carries out the records of another copy of the log, if they begin where this one ends.
+// extend applies the records in s if they start exactly where l ends.
 func extend(l Log, s *Message) {
 	if len(s.Records) > 0 && s.Position-uint64(len(s.Records)) == l.Position() {
 		l.Append(s.Records)
 	}
 }
 
-// Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
+// Needed reports whether this node must keep its replica of an incarnation, because it is the promotion candidate or
+// may be a surviving replica. The node must be a member of d.
 func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)
@@ -227,8 +238,9 @@ func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
 		slices.ContainsFunc(d.Assignments, survives) && d.IncarnationEnded(failed)
 }
 
-// Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
-// it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
+// HoldsOutcomes reports whether a replica should be kept for a while even though it is not Needed. That is the case if
+// the incarnation had no shards when it failed. Its transaction outcomes were then not passed to any survivor, and
+// would be lost if its successor failed before logging them.
 func HoldsOutcomes(d *topology.Topology, failed topology.IncarnationID) bool {
 	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == failed && f.ResolvedAs == failed }) &&
 		!slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.PromotedFrom == failed && !a.FromSwitchover() })

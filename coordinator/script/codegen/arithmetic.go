@@ -15,7 +15,7 @@ import (
 // instructions maps the operators that the virtual machine implements correctly, apart from the sign of zero.
 var instructions = map[string]int{"+": lua.OP_ADD, "-": lua.OP_SUB, "*": lua.OP_MUL, "/": lua.OP_DIV}
 
-// recompute has the functions that slow paths call with both operands. They have no state, so they can be constants.
+// recompute holds the functions that slow paths call with both operands. They have no state, so they can be constants.
 var recompute = map[int]*lua.LFunction{
 	lua.OP_ADD: recomputeWith(func(a, b lua.LNumber) lua.LNumber { return a + b }),
 	lua.OP_SUB: recomputeWith(func(a, b lua.LNumber) lua.LNumber { return a - b }),
@@ -118,7 +118,7 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, to int) {
 	f.move(to, base)
 }
 
-// lookDepth is how many levels of operands mayBeNegativeZero examines. The limit keeps compilation linear.
+// maxAnalysisDepth is how many levels of operands mayBeNegativeZero examines. The limit keeps compilation linear.
 const maxAnalysisDepth = 3
 
 // mayBeNegativeZero returns false only if e can be proved not to need a slow path.

@@ -94,7 +94,7 @@ type function struct {
 
 	// constants maps values to their indexes. As in Lua 5.1, 0 and -0 are one constant, with the sign that came first.
 	constants map[lua.LValue]int
-	zero      int // one more than the index of the constant that checks for zero use, or 0 if there is none yet
+	zero      int // one more than the index of the constant used in zero checks, or 0 if there is none yet
 
 	breaks    *label // the end of the innermost loop
 	slowPaths []slowPath
@@ -190,7 +190,7 @@ func (f *function) failLimit(limit int, what string) {
 	f.fail(fmt.Sprintf("function at line %d has more than %d %s", f.proto.LineDefined, limit, what))
 }
 
-// reserve takes n registers and returns the first.
+// reserve allocates n registers and returns the first.
 func (f *function) reserve(n int) int {
 	if f.free += n; f.free > maxRegisters {
 		f.fail("function or expression too complex")

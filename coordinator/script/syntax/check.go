@@ -2,21 +2,21 @@ package syntax
 
 import "fmt"
 
-// maxLevels is how deep blocks and expressions may nest, as in Lua.
+// maxLevels is the deepest nesting of blocks and expressions, as in Lua.
 const maxLevels = 200
 
-// Error is what is wrong with a text.
+// Error is a syntax error.
 type Error struct {
-	Line    int // from 1
+	Line    int // 1-based
 	Message string
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%d: %s", e.Line, e.Message) }
 
-// Check returns the first error of a chunk, which is an *Error. It is an error to have more than maxTokens tokens.
+// Check returns the first syntax error in a chunk as an *Error. Having more than maxTokens tokens is also an error.
 //
-// For each "local" statement, in order, it also reports whether it is a "local function". gopher-lua's syntax tree
-// loses that difference, which decides whether the function's name is in scope in its body.
+// For each "local" statement, in order, Check also reports whether it is a "local function". That decides whether the
+// function's name is in scope in its body, and gopher-lua's syntax tree loses the distinction.
 func Check(text string, maxTokens int) (isLocalFunction []bool, err error) {
 	defer func() {
 		switch r := recover().(type) {
@@ -34,7 +34,7 @@ func Check(text string, maxTokens int) (isLocalFunction []bool, err error) {
 	return p.isLocalFunction, nil
 }
 
-// parser descends through the grammar. It builds nothing.
+// parser is a recursive descent parser that builds no tree.
 type parser struct {
 	lexer
 	scope
@@ -42,10 +42,10 @@ type parser struct {
 	isLocalFunction []bool
 }
 
-// scope is what is allowed in the present function.
+// scope tracks what is allowed in the current function.
 type scope struct {
 	varargs bool
-	loops   int // around the present statement
+	loops   int // the number of enclosing loops
 }
 
 func (p *parser) require(ok bool, message string) {
@@ -54,7 +54,7 @@ func (p *parser) require(ok bool, message string) {
 	}
 }
 
-// accept passes over a token of this kind, and tells whether there was one.
+// accept consumes the current token if it is of the given kind, and reports whether it did.
 func (p *parser) accept(kind string) bool {
 	if p.kind != kind {
 		return false
@@ -69,7 +69,7 @@ func (p *parser) expect(kind string) {
 	}
 }
 
-// close expects the token that ends what another one has opened on a line.
+// close expects the token that matches an opener on the given line.
 func (p *parser) close(kind, opener string, line int) {
 	if p.kind != kind && p.line != line {
 		p.fail(fmt.Sprintf("'%s' expected (to close '%s' at line %d)", kind, opener, line), p.text)
@@ -96,7 +96,7 @@ func (p *parser) block() {
 	p.levels--
 }
 
-// loop reads the body of a loop and its end.
+// loop parses the body of a loop and its closing token.
 func (p *parser) loop(end, opener string, line int) {
 	p.loops++
 	p.block()
@@ -188,7 +188,7 @@ func (p *parser) callOrAssignment() {
 	p.expressions()
 }
 
-// function reads the parameters and the body of a function that has begun on a line.
+// function parses the parameters and body of a function that starts on the given line.
 func (p *parser) function(line int) {
 	outer := p.scope
 	p.scope = scope{}
@@ -209,7 +209,7 @@ func (p *parser) expressions() {
 	}
 }
 
-// priorities has how tightly binary operators bind their operands. It matters for the depth only.
+// priorities holds the precedence of the binary operators. It affects only the nesting depth.
 var priorities = map[string]struct{ left, right int }{
 	"or": {1, 1}, "and": {2, 2}, "<": {3, 3}, ">": {3, 3}, "<=": {3, 3}, ">=": {3, 3}, "~=": {3, 3}, "==": {3, 3},
 	"..": {5, 4}, "+": {6, 6}, "-": {6, 6}, "*": {7, 7}, "/": {7, 7}, "%": {7, 7}, "^": {10, 9},
@@ -217,7 +217,7 @@ var priorities = map[string]struct{ left, right int }{
 
 const unaryPriority = 8
 
-// expression reads one whose operators bind more tightly than limit.
+// expression parses an expression whose operators bind more tightly than limit.
 func (p *parser) expression(limit int) {
 	p.descend()
 	switch p.kind {
@@ -244,7 +244,7 @@ func (p *parser) expression(limit int) {
 	p.levels--
 }
 
-// form is what a primary expression is.
+// form is the kind of a primary expression.
 type form int
 
 const (

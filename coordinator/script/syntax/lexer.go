@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The kinds of tokens that are not their own text, as messages spell them.
+// The token kinds that differ from their text, as they appear in error messages.
 const (
 	name    = "<name>"
 	number  = "<number>"
@@ -17,17 +17,17 @@ const (
 
 var keywords = strings.Fields("and break do else elseif end false for function if in local nil not or repeat return then true until while")
 
-// lexer is a position in a text. A copy of it looks ahead.
+// lexer holds a position in the source. Copying it allows lookahead.
 type lexer struct {
 	rest       string
 	line       int
-	lastLine   int    // on which the token before has ended
-	kind, text string // of the present token
+	lastLine   int    // the line on which the previous token ended
+	kind, text string // of the current token
 
 	tokens, maxTokens int
 }
 
-// fail ends the check. near is what the message quotes.
+// fail aborts the check with an error. If near is not empty, the message quotes it.
 func (l *lexer) fail(message, near string) {
 	if near != "" {
 		near, _, _ = strings.Cut(near, "\x00")
@@ -41,7 +41,7 @@ func isLetter(c byte) bool  { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' 
 func isNewline(c byte) bool { return c == '\n' || c == '\r' }
 func inName(c byte) bool    { return isLetter(c) || isDigit(c) }
 
-// at returns a byte of the rest, 0 behind its end.
+// at returns byte i of the remaining input, or 0 past its end.
 func (l *lexer) at(i int) byte {
 	if i < len(l.rest) {
 		return l.rest[i]
@@ -49,7 +49,7 @@ func (l *lexer) at(i int) byte {
 	return 0
 }
 
-// span returns where the bytes end, from i on, for which in is true.
+// span returns the index of the first byte at or after i for which in is false.
 func (l *lexer) span(i int, in func(byte) bool) int {
 	for i < len(l.rest) && in(l.rest[i]) {
 		i++
@@ -62,7 +62,7 @@ func (l *lexer) consume(n int) (text string) {
 	return text
 }
 
-// char takes a byte. A line break of any kind is one '\n'.
+// char consumes one byte. It returns any kind of line break as a single '\n'.
 func (l *lexer) char() byte {
 	c := l.consume(1)[0]
 	if !isNewline(c) {
@@ -103,7 +103,7 @@ func (l *lexer) next() {
 	}
 }
 
-// skip passes over white space and comments.
+// skip skips white space and comments.
 func (l *lexer) skip() {
 	for {
 		switch c := l.at(0); {
@@ -153,7 +153,7 @@ func (l *lexer) number() string {
 	return text
 }
 
-// quoted returns a string with its quotes, and its escapes decoded.
+// quoted consumes a quoted string and returns it with its quotes and with escapes decoded.
 func (l *lexer) quoted() string {
 	text := []byte{l.char()}
 	for {
@@ -183,10 +183,10 @@ func (l *lexer) quoted() string {
 	}
 }
 
-// equals returns where the '=' end that follow the first byte.
+// equals returns the end of the run of '=' that follows the first byte.
 func (l *lexer) equals() int { return l.span(1, func(c byte) bool { return c == '=' }) }
 
-// bracket returns the length of the long bracket that opens here, 0 if none does.
+// bracket returns the length of the opening long bracket at the current position, or 0 if there is none.
 func (l *lexer) bracket() int {
 	if l.at(0) != '[' || l.at(l.equals()) != '[' {
 		return 0
@@ -194,14 +194,14 @@ func (l *lexer) bracket() int {
 	return l.equals() + 1
 }
 
-// long returns a long string or comment with its brackets.
+// long consumes a long string or comment and returns it with its brackets.
 func (l *lexer) long(what string) string {
 	text := []byte(l.consume(l.bracket()))
 	end := strings.ReplaceAll(string(text), "[", "]")
 	if isNewline(l.at(0)) {
 		l.char()
 	}
-	// One search, because testing for a very long bracket at every position would take quadratic time.
+	// Search once, because testing for a very long bracket at every position would take quadratic time.
 	after := strings.Index(l.rest, end)
 	if after >= 0 {
 		text, after = slices.Grow(text, after+len(end)), len(l.rest)-after

@@ -14,48 +14,49 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
-// Alerts are findings that last. The node that leads the catalog looks for them, also while nobody watches, and tells the
-// log and whoever `alert-webhook` names: once when one begins, and once when it has ended.
+// An alert is a health finding that persists. The catalog leader checks for alerts even when no console is open, and
+// reports them to the log and to alert-webhook: once when an alert fires, and once when it resolves.
 
 const (
-	// alertEvery is how many seconds pass between looks. The nodes are asked a second before.
+	// alertIntervalSeconds is the time between alert checks. The nodes are polled one second before each check.
 	alertIntervalSeconds = 5
-	// lasting is for how long something must be so that it is no passing moment. What clients are not answered for counts at once.
+	// alertDelay is how long a warning must persist before it fires. Critical findings fire immediately.
 	alertDelay     = 10 * time.Second
 	webhookTimeout = 5 * time.Second
 )
 
-// alert is what a webhook gets, as JSON.
+// alert is the JSON payload that is sent to the webhook.
 type alert struct {
 	Cluster string `json:"cluster"`
-	State   string `json:"state"` // begins, ended
+	State   string `json:"state"` // "begins" or "ended"
 	At      int64  `json:"at"`    // Unix milliseconds
-	Text    string `json:"text"`  // all in one line, which is what chats such as Slack and Mattermost show
+	Text    string `json:"text"`  // a one-line summary, which chat services such as Slack and Mattermost display
 	health.Finding
 }
 
-// alerts remembers what was found.
+// alertState tracks pending and firing alerts. It is safe for concurrent use.
 type alertState struct {
 	mu     sync.Mutex
 	since  map[string]time.Time
 	firing map[string]health.Finding
 }
 
-// idle tells whether nothing was found at the last look.
+// idle reports whether no alert is pending or firing.
 func (a *alertState) idle() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.since) == 0
 }
 
-// raised returns the alerts that have begun, have not ended, and are not silenced.
+// active returns the alerts that are firing and not silenced.
 func (a *alertState) active() []health.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.DeleteFunc(slices.Collect(maps.Values(a.firing)), func(f health.Finding) bool { return f.Level == health.Silenced })
 }
 
-// see compares what is found with what was, and returns the news. Without raises no alert begins.
+// update compares the current findings with the previous ones and returns the state changes. New alerts fire only if
+// mayRaise is set.
 func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool) (changes []alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,12 +94,12 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 	return changes
 }
 
-// tell writes news to the log and sends it to a webhook, if there is one.
+// notifyAlerts logs the state changes and posts them to the webhook, if one is configured.
 func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
 	for _, n := range changes {
 		if n.Cluster = cluster; n.State == "ended" {
-			n.Text = cluster + ": this is over: " + n.Summary
-			log.Warn("this is over: "+n.Summary, "alert", n.Name)
+			n.Text = cluster + ": resolved: " + n.Summary
+			log.Warn("alert resolved: "+n.Summary, "alert", n.Name)
 		} else {
 			n.Text = cluster + ": " + n.Summary + " " + n.Detail
 			if n.Command != "" {
@@ -115,7 +116,7 @@ func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
 func postWebhook(webhook string, n alert, log *slog.Logger) {
 	text, err := json.Marshal(n)
 	if err != nil {
-		return // there is nothing in it that JSON has no form for
+		return // cannot happen: every field can be encoded
 	}
 	client := http.Client{Timeout: webhookTimeout}
 	r, err := client.Post(webhook, "application/json", bytes.NewReader(text))
@@ -129,6 +130,6 @@ func postWebhook(webhook string, n alert, log *slog.Logger) {
 	if r != nil {
 		status = r.StatusCode
 	}
-	// The address is left out, as it often has a secret in it.
-	log.Warn("alert-webhook did not take an alert", "error", errors.Unwrap(err), "status", status)
+	// Omit the URL, because it often contains a secret.
+	log.Warn("alert-webhook delivery failed", "error", errors.Unwrap(err), "status", status)
 }

@@ -13,7 +13,7 @@ const maxRunText = 8 << 20
 
 const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
 
-// asCli writes a reply as redis-cli shows it to a person.
+// formatCLI formats a reply the way redis-cli displays it.
 func formatCLI(v client.Value) string {
 	var b strings.Builder
 	if writeCLI(&b, &v, ""); b.Len() > maxRunText {
@@ -22,7 +22,7 @@ func formatCLI(v client.Value) string {
 	return b.String()
 }
 
-// writeCli appends v to b, and stops once b is longer than maxRunText.
+// writeCLI appends v to b, and stops once b is longer than maxRunText.
 func writeCLI(b *strings.Builder, v *client.Value, indent string) {
 	if v.Nil || len(v.Elems) == 0 {
 		b.WriteString(scalarText(v))

@@ -27,40 +27,40 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// DefaultPort is that of redis_exporter, so that scrape jobs stay as they are.
+// DefaultPort is the port of redis_exporter, so that existing scrape jobs work unchanged.
 const DefaultPort = 9121
 
-// Limits of what the page's server takes.
+// Limits of the console's HTTP server.
 const (
 	headerTimeout = 5 * time.Second
-	maxRequest    = 1 << 20          // bytes of a body
-	maxLogin      = 64 << 10         // bytes of a login's body, which anybody may send
-	maxRuns       = 8                // commands that run at the same time
+	maxRequest    = 1 << 20          // bytes in a request body
+	maxLogin      = 64 << 10         // bytes in a login body, which is unauthenticated
+	maxRuns       = 8                // concurrent commands
 	readTimeout   = 10 * time.Second // for a whole request
-	writeTimeout  = 10 * time.Second // for a response, or for each second's view
+	writeTimeout  = 10 * time.Second // for a response, or for each streamed view
 	// evictionGrace lets a new connection send its request before a flood of others can evict it.
 	evictionGrace = 20 * time.Millisecond
 	idleTimeout   = time.Minute
 	maxHeaderSize = 16 << 10
 )
 
-// Config is what a console is started with.
+// Config holds the options for Start.
 type Config struct {
 	Bind       string
-	Port       int  // 0: there is no page, only alerts
-	PortGiven  bool // Port must be used; otherwise any free port is
-	MaxConns   int  // open connections, at least 2
+	Port       int  // 0 disables the HTTP server; alerts still run
+	PortGiven  bool // listen on Port; if false, listen on any free port
+	MaxConns   int  // maximum open connections; at least 2
 	Server     *session.Server
 	Secret     auth.Secret                              // signs login tokens; the zero value is random
-	Certs      *certs.Source                            // nil: the page is http, else https
-	Connect    func(eventloop.Opener) (net.Conn, error) // to the node, as a client
+	Certs      *certs.Source                            // enables HTTPS unless nil
+	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
 	Log        *slog.Logger
-	Dir        string                        // of the node's log, "": it has none
-	CertExpiry func() time.Time              // nil: the node has no certificate
-	Publish    func(channel, message string) // to this node's subscribers
+	Dir        string                        // directory of the node's change log, or "" if it has none
+	CertExpiry func() time.Time              // nil if the node has no certificate
+	Publish    func(channel, message string) // publishes to this node's subscribers
 }
 
-// Console is the running server of a node's page.
+// Console is a node's running console server.
 type Console struct {
 	cfg     Config
 	addr    *net.TCPAddr
@@ -71,7 +71,7 @@ type Console struct {
 	runs    *runSlots
 }
 
-// Start serves the page until Stop. Its port is taken when Start returns.
+// Start starts the console, which runs until Stop is called. The port is bound when Start returns.
 func Start(cfg Config) (*Console, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: newRunSlots()}
@@ -98,7 +98,7 @@ func Start(cfg Config) (*Console, error) {
 	}
 	go func() {
 		if err := c.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			cfg.Log.Error("the console has ended", "error", err)
+			cfg.Log.Error("console server stopped", "error", err)
 		}
 	}()
 	return c, nil
@@ -111,18 +111,18 @@ func listen(cfg *Config) (net.Listener, error) {
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(port)))
 	if err != nil {
-		return nil, fmt.Errorf("--console-port %d: %w: give another one, or 0 for none", port, err)
+		return nil, fmt.Errorf("--console-port %d: %w; choose another port, or 0 to disable the console", port, err)
 	}
 	return l, nil
 }
 
-// Addr returns where the page is, nil: there is none.
+// Addr returns the console's address, or nil if the HTTP server is disabled.
 func (c *Console) Addr() *net.TCPAddr { return c.addr }
 
-// Stop ends it, before what it looks at ends.
+// Stop stops the console. Call it before stopping the server that it monitors.
 func (c *Console) Stop() {
 	c.cancel()
-	_ = c.http.Close() // its connections end with the node
+	_ = c.http.Close() // the node is shutting down anyway
 	<-c.watcher.done
 }
 
@@ -132,7 +132,7 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("GET /ready", c.handleReady)
 	scrape := buffered(metrics.Handler(c.cfg.Server, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
-	mux.Handle("GET /scrape", scrape) // where scrape jobs name a target, it is this node
+	mux.Handle("GET /scrape", scrape) // the target parameter is ignored; it is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)
 	mux.Handle("GET /live", c.guard.requireViewer(c.handleLive))
 	mux.Handle("GET /view", c.guard.requireViewer(c.handleView))
@@ -147,7 +147,7 @@ func (c *Console) routes() http.Handler {
 	return c.guard.checkOrigin(c.watcher.isConsoleOrigin, mux)
 }
 
-// ready says whether clients can be sent to this node.
+// handleReady reports whether this node is ready to receive client traffic.
 func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 	srv := c.cfg.Server
 	switch why := srv.Loading(); {
@@ -156,18 +156,18 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 	case srv.Stall().Description != "":
 		http.Error(w, srv.Stall().Description, http.StatusServiceUnavailable)
 	case srv.Fenced():
-		http.Error(w, "this node has lost touch with most of the cluster", http.StatusServiceUnavailable)
+		http.Error(w, "this node has lost quorum", http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "ready")
 	}
 }
 
-// live sends a view each second, as server-sent events.
+// handleLive streams a view every second as server-sent events.
 func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
 	views, unsubscribe := c.watcher.subscribe()
 	defer unsubscribe()
-	if c.watcher.viewerCount() > c.cfg.MaxConns/4 { // so that open pages leave room for their other requests
-		http.Error(w, "too many pages are open on this node", http.StatusServiceUnavailable)
+	if c.watcher.viewerCount() > c.cfg.MaxConns/4 { // leave connections for the open consoles' other requests
+		http.Error(w, "too many console tabs are open on this node", http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -199,22 +199,22 @@ func (c *Console) currentView(r *http.Request) []byte {
 	return text
 }
 
-// view is one view, for programs.
+// handleView sends a single view as JSON.
 func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
 	c.watcher.pollNodes(time.Now())
 	time.Sleep(viewDelay)
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // who asked may have gone
+	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // the client may have disconnected
 }
 
-// viewWait is how long other nodes have to answer where one view is asked for.
+// viewDelay is how long handleView waits for the stats of other nodes.
 const viewDelay = 50 * time.Millisecond
 
-// past sends what all nodes together have done: ?step=1, 10 or 60.
+// handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds.
 func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	step, err := strconv.ParseInt(r.URL.Query().Get("step"), 10, 64)
 	if err != nil || step != 1 && step != 10 && step != 60 {
-		http.Error(w, "step is 1, 10 or 60 seconds", http.StatusBadRequest)
+		http.Error(w, "step must be 1, 10 or 60 seconds", http.StatusBadRequest)
 		return
 	}
 	nodes := c.watcher.gather(r.Context(), step, 0)
@@ -225,13 +225,13 @@ func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, all)
 }
 
-// answer sends JSON to somebody who may have gone.
+// writeJSON sends v as JSON. It ignores write errors, because the client may have disconnected.
 func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// commands sends how often all nodes together have run each command, and how long that took.
+// handleCommands sends the cluster-wide call count and latency of each command.
 func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 	all := map[string]*stats.Command{}
 	nodes := c.watcher.gather(r.Context(), 1, time.Now().Unix(), "COMMANDS")
@@ -250,18 +250,18 @@ func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 	}{time.Now().UnixMilli(), all})
 }
 
-// hot sends the keys that took most time between two Unix times: ?from=…&to=…
+// handleHotKeys sends the most time-consuming keys between the Unix times ?from= and ?to=.
 func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 	from, errFrom := strconv.ParseInt(r.URL.Query().Get("from"), 10, 64)
 	to, errTo := strconv.ParseInt(r.URL.Query().Get("to"), 10, 64)
 	if errFrom != nil || errTo != nil {
-		http.Error(w, "from and to are Unix times in seconds", http.StatusBadRequest)
+		http.Error(w, "from and to must be Unix times in seconds", http.StatusBadRequest)
 		return
 	}
 	writeJSON(w, readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
-// names sends which names take the memory of all nodes, as far as that is known.
+// handleKeyPatterns sends the cluster-wide memory usage by key pattern, as far as the nodes have surveyed it.
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var all stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
@@ -285,16 +285,16 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, sum)
 }
 
-// logDays is how far back the log is shown, in days.
+// logDays is the number of days of log that the console shows.
 const logDays = 7
 
-// entry is a line of a node's log, or an event.
+// logEntry is a line of a node's log, or a cluster event.
 type logEntry struct {
-	Node string `json:"node"` // "": of the whole cluster
+	Node string `json:"node"` // empty for a cluster event
 	stats.LogLine
 }
 
-// log sends what all nodes have said, and what has happened, the latest first.
+// handleLog sends the logs of all nodes and the cluster events, newest first.
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
 	d := c.cfg.Server.Env.Topology.Load()

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// Limits of the page: what a browser loads, compressed, and the length of a module, as the house has them for Go.
+// Size limits for the console: the total compressed download, and the length of one module.
 const (
 	maxPage   = 100 << 10
 	maxModule = 500 // lines
@@ -43,8 +43,8 @@ func TestAssetsAreSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if t.Logf("the page is %d bytes", all); all > maxPage {
-		t.Errorf("that is more than %d", maxPage)
+	if t.Logf("the console's assets total %d bytes", all); all > maxPage {
+		t.Errorf("the limit is %d bytes", maxPage)
 	}
 }
 
@@ -64,14 +64,14 @@ func TestTokens(t *testing.T) {
 	issuer, forger := guard{secret: secret}, guard{}
 	token := issuer.newToken(users, users.Default, now+3600)
 	for name, c := range map[string]struct{ token, password string }{
-		"good":             {token, "secret"},
-		"late":             {issuer.newToken(users, users.Default, now-1), "secret"},
-		"ten years ahead":  {issuer.newToken(users, users.Default, now+10*365*24*3600), "secret"},
-		"password only":    {forger.newToken(users, users.Default, now+3600), "secret"},
-		"another password": {token, "changed"},
-		"longer":           {"9" + token, "secret"},
-		"none":             {"", "secret"},
-		"not signed":       {token[:strings.LastIndex(token, ".")+1], "secret"},
+		"good":                              {token, "secret"},
+		"late":                              {issuer.newToken(users, users.Default, now-1), "secret"},
+		"expiry in ten years":               {issuer.newToken(users, users.Default, now+10*365*24*3600), "secret"},
+		"signed without the cluster secret": {forger.newToken(users, users.Default, now+3600), "secret"},
+		"password changed":                  {token, "changed"},
+		"longer":                            {"9" + token, "secret"},
+		"none":                              {"", "secret"},
+		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
 		g, r := guard{srv: &session.Server{}, secret: secret}, httptest.NewRequest("GET", "/view", nil)
 		var limits session.Limits
@@ -84,7 +84,8 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// TestAlerts: what lasts is told once, what clients are not answered for at once, and its end, too.
+// A warning fires once after it has persisted, a critical finding fires immediately, and both are reported when they
+// resolve.
 func TestAlerts(t *testing.T) {
 	got := make(chan alert, 10)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -14,37 +14,40 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// guard decides who may see what. Where the default user has no password the page is for browsers on the node's own
-// machine; else it asks for a user and a password (login.go). What monitoring asks for is open, as with redis_exporter.
+// guard authenticates and authorizes console requests. If the default user has no password, the console is available
+// only to browsers on the node's own machine. Otherwise it requires a login. The monitoring endpoints are public, as
+// with redis_exporter.
 type guard struct {
 	srv    *session.Server
 	certs  *certs.Source
 	secret auth.Secret
 }
 
-// handshake returns the node's TLS, but lets clients without a certificate in: monitoring has none. See lacksCertificate.
+// handshake returns the node's TLS configuration with client certificates made optional, because monitoring systems
+// have none. See lacksCertificate.
 func (g *guard) handshake(*tls.ClientHelloInfo) (*tls.Config, error) {
 	c := g.certs.Config().Clone()
 	c.ClientAuth, c.SessionTicketsDisabled = min(c.ClientAuth, tls.VerifyClientCertIfGiven), true
 	return c, nil
 }
 
-// lacksCertificate tells whether a request has no certificate although no client gets in over TCP without one.
+// lacksCertificate reports whether a request has no client certificate although every TCP client of the node needs one.
 func (g *guard) lacksCertificate(r *http.Request) bool {
 	return r.TLS != nil && !verified(r) && g.srv.Config.Value("port") == "0" && g.srv.Config.Value("tls-auth-clients") == "yes"
 }
 
 func verified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// open are the paths that need no login, from anywhere.
+// publicPaths lists the paths that are served to any address without a login.
 var publicPaths = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
 
 func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
 
-// trusted tells whether a request has a certificate, or is of a browser on this machine. A name that somebody else points here does not count.
+// trusted reports whether a request has a verified client certificate or comes from a browser on this machine. The Host
+// header must be local too, to prevent DNS rebinding.
 func trusted(r *http.Request) bool { return verified(r) || isLocal(r.RemoteAddr) && isLocal(r.Host) }
 
-// outer looks at where a request comes from, before anything else.
+// checkOrigin is the outermost handler. It enforces the certificate, local-access and cross-origin rules.
 func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) http.Handler {
 	foreign := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -53,16 +56,15 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 			return
 		}
 		if g.lacksCertificate(r) {
-			http.Error(w, "This node wants a certificate of every client (tls-auth-clients), so of your browser too. In a client's folder of `troupe cert`, "+
-				"this makes a file that a browser can import:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
+			http.Error(w, "This node requires a client certificate (tls-auth-clients), including from browsers. To create a file that your browser can import, run this in a client directory created by `troupe cert`:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
 			return
 		}
 		if g.users().NoAuthRequired() && !trusted(r) {
-			http.Error(w, "This cluster has no password, so its page opens only in a browser on the node's own machine, at 127.0.0.1. "+
-				"CONFIG SET requirepass sets one.", http.StatusForbidden)
+			http.Error(w, "This cluster has no password, so the console is available only on the node's own machine, at 127.0.0.1. Set a password with CONFIG SET requirepass.", http.StatusForbidden)
 			return
 		}
-		if origin := r.Header.Get("Origin"); origin != "" && known(origin) { // the page of another node, which may have ended
+		// A console loaded from another node, which may be down.
+		if origin := r.Header.Get("Origin"); origin != "" && known(origin) {
 			h := w.Header()
 			h.Set("Access-Control-Allow-Origin", origin)
 			h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
@@ -78,7 +80,7 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 	})
 }
 
-// isLocal tells whether an address, with or without a port, is this machine's own.
+// isLocal reports whether an address, with or without a port, is a loopback address or localhost.
 func isLocal(address string) bool {
 	host := address
 	if h, _, err := net.SplitHostPort(address); err == nil {
@@ -88,7 +90,7 @@ func isLocal(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// isPage tells whether an origin is the page of another node of this cluster, also of one that has ended.
+// isConsoleOrigin reports whether an origin is the console of a node of this cluster, even if that node is down.
 func (w *watcher) isConsoleOrigin(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/gateway/connlimit"
 )
 
-// The console's connections are in a connlimit.Pool. Only a connection that is serving a logged-in user is protected from
-// eviction, so new connections always get in, and /health and /ready stay reachable whatever others hold open.
+// The console's connections are in a connlimit.Pool. Only a connection that is serving a logged-in user is protected
+// from eviction, so new connections always get in, and /health and /ready stay reachable whatever others hold open.
 
 type connKey struct{}
 
@@ -35,13 +35,13 @@ func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Reques
 	next(w, r)
 }
 
-// buffered lets next finish before its response is sent, so that a slow reader cannot occupy one of the few scrapes that
-// may run at the same time.
+// buffered lets next finish before its response is sent, so that a slow reader cannot occupy one of the few scrapes
+// that may run at the same time.
 func buffered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := &bufferedResponse{ResponseWriter: w}
 		next.ServeHTTP(b, r)
-		_, _ = b.body.WriteTo(w) // the client may have gone
+		_, _ = b.body.WriteTo(w) // the client may have disconnected
 	})
 }
 
@@ -52,7 +52,8 @@ type bufferedResponse struct {
 
 func (b *bufferedResponse) Write(p []byte) (int, error) { return b.body.Write(p) }
 
-// maxRunReply is how many bytes of a command's reply the console reads. It needs many times that to format them.
+// maxRunReply is the maximum size in bytes of a reply that the console reads. Formatting it takes many times that much
+// memory.
 const maxRunReply = 8 << 20
 
 var errLargeReply = errors.New("the reply is too large for the console; use redis-cli")

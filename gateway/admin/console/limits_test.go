@@ -23,7 +23,7 @@ func TestReplyTextIsLimited(t *testing.T) {
 		v = array(v)
 	}
 	if got := formatCLI(v); len(got) != maxRunText+len(truncatedNote) || !strings.HasSuffix(got, truncatedNote) {
-		t.Errorf("got %d bytes, want a text that is cut off at %d", len(got), maxRunText)
+		t.Errorf("got %d bytes, want text truncated at %d", len(got), maxRunText)
 	}
 }
 

@@ -24,11 +24,11 @@ const (
 	maxClockSkew = 5 * time.Minute
 )
 
-// login gives a token for a user's name and password, which every node of the cluster takes.
+// handleLogin exchanges a user name and password for a token that every node of the cluster accepts.
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	var credentials struct{ User, Password string }
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&credentials); err != nil {
-		http.Error(w, "this is no login", http.StatusBadRequest)
+		http.Error(w, "malformed login request", http.StatusBadRequest)
 		return
 	}
 	srv, name := c.cfg.Server, cmp.Or(credentials.User, acl.DefaultName)
@@ -36,20 +36,20 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	case "":
 		writeJSON(w, map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(tokenLifetime).Unix())})
 	case session.ErrTooManyFailures:
-		http.Error(w, "Too many wrong passwords: try again in a minute.", http.StatusTooManyRequests)
+		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
 		srv.ACL.Log.Add(access.Entry{
 			Denial: access.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
 			Count:  1, At: time.Now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
 		}, srv.Limits.Load().LogEntries)
-		http.Error(w, "The user or the password is wrong.", http.StatusForbidden)
+		http.Error(w, "Wrong user name or password.", http.StatusForbidden)
 	default:
 		http.Error(w, string(err), http.StatusServiceUnavailable)
 	}
 }
 
-// A token has its end in Unix seconds, the user's name, and a signature. So no node has to remember it. It ends early when
-// the user is disabled or deleted, or its passwords change.
+// newToken returns a token that consists of its expiry in Unix seconds, the user name, and a signature, so nodes need
+// not store it. A token becomes invalid early if the user is disabled or deleted, or its passwords change.
 func (g *guard) newToken(users *acl.Users, u *acl.User, until int64) string {
 	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(auth.ConsoleTokens), u))
 	fmt.Fprint(mac, until)
@@ -61,7 +61,7 @@ func validExpiry(until int64, now time.Time) bool {
 	return now.Unix() < until && until <= now.Add(tokenLifetime+maxClockSkew).Unix()
 }
 
-// loggedIn returns the user that a request is of now, nil: it must log in.
+// authenticate returns the user that a request belongs to, or nil if the client must log in.
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	until, name := int64(0), ""
@@ -78,36 +78,37 @@ func (g *guard) authenticate(r *http.Request) *acl.User {
 
 type userKey struct{}
 
-// userOf returns the user of a request that the guard has let through.
+// userOf returns the user of a request that the guard has authorized.
 func userOf(r *http.Request) *acl.User { return r.Context().Value(userKey{}).(*acl.User) }
 
-// admit lets a request through if its user is one that may. Others get the status and the text.
+// authorize passes a request to next if its user is allowed. Other authenticated users get the given status and text.
 func (g *guard) authorize(next http.HandlerFunc, allowed func(*acl.User) bool, status int, text string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch u := g.authenticate(r); {
 		case u == nil:
 			http.Error(w, "Log in as a user of this cluster.", http.StatusUnauthorized)
 		case !allowed(u):
-			http.Error(w, fmt.Sprintf("The user %q %s", u.Name, text), status)
+			http.Error(w, fmt.Sprintf("User %q %s", u.Name, text), status)
 		default:
 			serveProtected(next, w, r.WithContext(context.WithValue(r.Context(), userKey{}, u)))
 		}
 	})
 }
 
-// mayWatch tells whether a user may use the page at all: its figures are those of INFO.
+// mayView reports whether a user may use the console. That requires permission to run INFO, because the console shows
+// the same data.
 func (g *guard) mayView(u *acl.User) bool {
 	return u.MayRun(g.srv.Table.ByFullName([]byte("info")), nil)
 }
 
-// watchers lets all users of the page through. next must hide the keys that the user may not read.
+// requireViewer admits every user who may use the console. next must redact the keys that the user may not read.
 func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
-	return g.authorize(next, g.mayView, http.StatusUnauthorized, "may not run INFO, which this page needs. Log in as another one.")
+	return g.authorize(next, g.mayView, http.StatusUnauthorized, "may not run INFO, which the console requires. Log in as another user.")
 }
 
-// only lets through the users from whom nothing has to be hidden.
+// requireFullAccess admits only the users for whom nothing has to be redacted.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
 		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|stats")), nil)
-	}, http.StatusForbidden, "may not see this: that takes all keys and TROUPE STATS.")
+	}, http.StatusForbidden, "may not view this. It requires read access to all keys and permission to run TROUPE STATS.")
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// The page shows a user only the keys that it may read. That is stricter than Redis, whose SCAN and SLOWLOG name all keys to
-// whoever may run them.
+// The console shows a user only the keys that the user may read. This is stricter than Redis, where SCAN and SLOWLOG
+// reveal all key names to any user who may run them.
 
-// readable removes from a list the elements whose key the user may not read.
+// filterReadable removes from a list the elements whose key the user may not read.
 func filterReadable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
 	return slices.DeleteFunc(list, func(v T) bool { return !u.MayRead([]byte(key(v))) })
 }
@@ -25,19 +25,19 @@ func readableKeys(u *acl.User, list []stats.HotKey) []stats.HotKey {
 	return filterReadable(u, list, func(k stats.HotKey) string { return k.Name })
 }
 
-// hideInView returns a view, as JSON, without the keys that the user may not read.
+// redactView returns a JSON-encoded view without the keys that the user may not read.
 func redactView(u *acl.User, text []byte) []byte {
 	if u.MayReadAll() {
 		return text
 	}
 	var v view
-	_ = json.Unmarshal(text, &v) // it was made of one
+	_ = json.Unmarshal(text, &v) // text was marshaled from a view
 	v.Hot = readableKeys(u, v.Hot)
 	for i, f := range v.Findings {
 		if f.Key != "" && !u.MayRead([]byte(f.Key)) {
-			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary, Detail: "It is a key that your user may not read."}
-		} else if f.Name == "import" { // the problem may quote a key or a command of the source
-			v.Findings[i].Detail = "The details are shown to users who may read all keys."
+			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary, Detail: "The key is hidden, because your user may not read it."}
+		} else if f.Name == "import" { // the detail may quote a key or a command from the source
+			v.Findings[i].Detail = "Details are shown only to users who may read all keys."
 		}
 	}
 	text, _ = json.Marshal(&v)
@@ -45,9 +45,9 @@ func redactView(u *acl.User, text []byte) []byte {
 }
 
 // keylessForRestricted lists the commands without key arguments that the console runs for a user who may not read all
-// keys. An entry is the full name of a command, or the name of a container and stands for all its subcommands. Their
-// replies name no keys, or hideInReply filters them. Every other such command is refused, so that a new command cannot
-// leak names by default.
+// keys. An entry is the full name of a command, or the name of a container, which stands for all its subcommands. Their
+// replies contain no key names, or redactReply filters them. Every other keyless command is refused, so that a new
+// command cannot leak names by default.
 var keylessForRestricted = map[string]bool{
 	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "cluster": true,
 	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true, "role": true,
@@ -59,11 +59,11 @@ var keylessForRestricted = map[string]bool{
 	"troupe|recover": true,
 }
 
-// scripts can call KEYS, SCAN or RANDOMKEY and return the result in any form.
+// scripts lists the scripting commands, which can call KEYS, SCAN or RANDOMKEY and return the result in any form.
 var scripts = map[string]bool{"eval": true, "evalsha": true, "eval_ro": true, "evalsha_ro": true, "fcall": true, "fcall_ro": true}
 
-// mayReveal reports whether a command could show the user keys that it may not read. Commands with key arguments cannot,
-// because the node checks those against the user's rules.
+// mayReveal reports whether a command could show the user keys that it may not read. Commands with key arguments
+// cannot, because the node checks those against the user's rules.
 func mayReveal(u *acl.User, info *command.Info) bool {
 	container, sub, _ := strings.Cut(info.FullName, "|")
 	switch {
@@ -75,7 +75,7 @@ func mayReveal(u *acl.User, info *command.Info) bool {
 	return len(info.Keys) == 0 && !keylessForRestricted[info.FullName] && !keylessForRestricted[container]
 }
 
-// hideInReply removes the keys that the user may not read from the reply to a command.
+// redactReply removes the keys that the user may not read from the reply to a command.
 func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Value) {
 	info, _ := table.Resolve(args)
 	if info == nil || u.MayReadAll() {
@@ -94,12 +94,12 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	case "scan":
 		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
 	case "slowlog|get":
-		const argsIndex = 3 // their place in an entry
+		const argsIndex = 3 // position of the arguments in a SLOWLOG entry
 		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool { return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems) })
 	}
 }
 
-// readsOwnKeys tells whether a command of SLOWLOG has keys, and the user may read all that are shown.
+// mayReadAllArgs reports whether the command in a SLOWLOG entry has keys and the user may read all of those shown.
 func mayReadAllArgs(u *acl.User, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {

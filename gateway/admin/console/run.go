@@ -22,48 +22,49 @@ const (
 	runTimeout   = 30 * time.Second
 )
 
-// order is a command that the page sends. It runs as a client's would, so it can do what a client can do.
+// runRequest is a command sent from the console. It runs as an ordinary client command, with the user's permissions.
 type runRequest struct {
-	Line  string   `json:"line"`  // as a person types it
-	Words []string `json:"words"` // or as words
+	Line  string   `json:"line"`  // the command line as typed
+	Words []string `json:"words"` // alternatively, the parsed arguments
 	DB    int      `json:"db"`
-	// Unlocked: the page was unlocked, so it may change things.
+	// Unlocked is set if the user has enabled write access in the console.
 	Unlocked bool `json:"unlocked"`
 
 	user      *acl.User
 	remote    string // the browser's address
-	auditText string // the command as the log shows it, "": it changes nothing
+	auditText string // the command as it is logged; empty if it modifies nothing
 }
 
-// outcome is what came of it.
+// runResult is the response to a runRequest.
 type runResult struct {
-	Text   string `json:"text"`  // as redis-cli shows it
-	Value  any    `json:"value"` // the reply: strings, numbers, lists; maps are lists of pairs
+	Text   string `json:"text"`  // formatted like redis-cli
+	Value  any    `json:"value"` // the reply as strings, numbers and lists; maps are flat lists of pairs
 	Failed bool   `json:"failed"`
-	Locked bool   `json:"locked"` // it was not done, as the page is read only
+	Locked bool   `json:"locked"` // not executed, because the console is read-only or needs confirmation
 }
 
-// run runs one command. Without being unlocked it runs only what changes nothing.
+// handleRun runs one command. Unless the console is unlocked, it runs only commands that modify nothing.
 func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	o := runRequest{user: userOf(r), remote: r.RemoteAddr}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest)).Decode(&o); err != nil {
-		http.Error(w, "this is no command", http.StatusBadRequest)
+		http.Error(w, "malformed command request", http.StatusBadRequest)
 		return
 	}
 	release, err := c.runs.acquire(r.Context(), o.user.Name)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(failed("Not done: " + err.Error())) // the client may have gone
+		_ = json.NewEncoder(w).Encode(failed("Not executed: " + err.Error())) // the client may have disconnected
 		return
 	}
 	defer release()
 	out := c.execute(&o)
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // the command may have taken longer
+	// The command may have outlasted the original deadline.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if o.auditText != "" && !out.Failed {
-		c.cfg.Log.Warn("somebody has changed something on the page", "command", o.auditText, "from", r.RemoteAddr, "user", o.user.Name)
+		c.cfg.Log.Warn("write command executed from the console", "command", o.auditText, "from", r.RemoteAddr, "user", o.user.Name)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(out) // who asked may have gone
+	_ = json.NewEncoder(w).Encode(out) // the client may have disconnected
 }
 
 func failed(text string) runResult { return runResult{Text: text, Failed: true} }
@@ -77,8 +78,9 @@ func (c *Console) execute(o *runRequest) runResult {
 		limits := resp.DefaultLimits()
 		var parser resp.Parser
 		var err *resp.ProtocolError
-		if args, _, err = parser.Next([]byte(" "+o.Line+"\n"), &limits); err != nil { // the space: a line is never a multibulk
-			return failed("The quotes in this line do not match.")
+		// The leading space forces inline parsing.
+		if args, _, err = parser.Next([]byte(" "+o.Line+"\n"), &limits); err != nil {
+			return failed("Unbalanced quotes.")
 		}
 	}
 	if len(args) == 0 {
@@ -90,11 +92,11 @@ func (c *Console) execute(o *runRequest) runResult {
 	case info == nil:
 		return failed(string(why))
 	case !o.Unlocked && mayModify(info):
-		return runResult{Text: "Not done: this page is read only. Press u to unlock it for 10 minutes.", Failed: true, Locked: true}
+		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.", Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
 		return c.confirmFlush(o, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
-		return failed("This page cannot wait for what comes later: use redis-cli for " + strings.ToUpper(info.FullName))
+		return failed("The console cannot run blocking or streaming commands. Use redis-cli for " + strings.ToUpper(info.FullName))
 	case mayReveal(o.user, info):
 		return failed("The console runs " + strings.ToUpper(info.FullName) + " only for users who may read all keys, " +
 			"because its reply can contain any key.")
@@ -102,20 +104,21 @@ func (c *Console) execute(o *runRequest) runResult {
 	return c.send(o, args)
 }
 
-// harmless are commands for administrators that change nothing.
+// readOnlyAdminCommands lists the administrative commands that modify nothing.
 var readOnlyAdminCommands = map[string]bool{
 	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true, "troupe|stats": true,
 	"acl|whoami": true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true, "acl|genpass": true,
 	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true, "lastsave": true,
 }
 
-// changes tells whether a command may change keys, settings, clients or the cluster.
+// mayModify reports whether a command may modify keys, settings, clients or the cluster.
 func mayModify(info *command.Info) bool {
 	const may = command.Write | command.Admin | command.NoScript | command.MayReplicate | command.Debugging
 	return info.Flags&may != 0 && !readOnlyAdminCommands[info.FullName]
 }
 
-// forLog returns what the log says of a command that changes something, else "". Values are no matter for a log.
+// auditText returns the text to log for a modifying command, or "" for any other command. It omits the values of data
+// commands.
 func auditText(info *command.Info, args [][]byte) string {
 	if info == nil || !mayModify(info) {
 		return ""
@@ -126,7 +129,7 @@ func auditText(info *command.Info, args [][]byte) string {
 	return session.LogLine(info, args)
 }
 
-// flush deletes all keys only if the cluster's name is there as the last word: nobody types that by accident.
+// confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
 func (c *Console) confirmFlush(o *runRequest, info *command.Info, args [][]byte) runResult {
 	d := c.cfg.Server.Env.Topology.Load()
 	name := cmp.Or(d.ClusterName, "troupe")
@@ -134,21 +137,21 @@ func (c *Console) confirmFlush(o *runRequest, info *command.Info, args [][]byte)
 		return c.send(o, args[:last])
 	}
 	keys := c.send(o, [][]byte{[]byte("dbsize")}).Text
-	return runResult{Failed: true, Locked: true, Text: fmt.Sprintf("Not done yet: this deletes %s on %d shards. To do it, type: %s %s",
+	return runResult{Failed: true, Locked: true, Text: fmt.Sprintf("Not executed yet: this deletes %s on %d shards. To confirm, type: %s %s",
 		health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(d.Assignments), strings.ToUpper(info.Name), name)}
 }
 
-// ask sends the command to this node, as a client that is logged in as the order's user.
+// send runs the command on this node, over a connection that is authenticated as the request's user.
 func (c *Console) send(o *runRequest, args [][]byte) runResult {
 	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Plain.OpenerAs(o.user, o.remote))
 	if err != nil {
-		return failed("This node does not take connections: " + err.Error())
+		return failed("Cannot connect to this node: " + err.Error())
 	}
 	conn := client.NewConn(&limitedConn{sock, maxRunReply})
 	defer conn.Close()
 	for _, first := range setupCommands(o.DB) {
 		if v, err := conn.Do(setupTimeout, first...); err != nil || v.Kind == client.Error {
-			return failed("This node does not let its own page in: " + string(v.Text))
+			return failed("This node rejected the console's connection: " + string(v.Text))
 		}
 	}
 	strs := make([]string, len(args))
@@ -157,21 +160,21 @@ func (c *Console) send(o *runRequest, args [][]byte) runResult {
 	}
 	v, err := conn.Do(runTimeout, strs...)
 	if err != nil {
-		return failed("No answer: " + err.Error())
+		return failed("No reply: " + err.Error())
 	}
 	redactReply(o.user, c.cfg.Server.Table, args, &v)
 	return runResult{Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError}
 }
 
 func setupCommands(db int) [][]string {
-	commands := [][]string{{"HELLO", "2", "SETNAME", "console"}} // every user may say that
+	commands := [][]string{{"HELLO", "2", "SETNAME", "console"}} // every user may run HELLO
 	if db != 0 {
 		commands = append(commands, []string{"SELECT", strconv.Itoa(db)})
 	}
 	return commands
 }
 
-// plain is a reply as JSON has it.
+// jsonValue converts a reply to a value that can be encoded as JSON.
 func jsonValue(v client.Value) any {
 	switch {
 	case v.Nil || v.Kind == client.Null:

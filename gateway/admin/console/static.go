@@ -14,16 +14,17 @@ import (
 	"sync"
 )
 
-// files are the page. What is there is what runs: nothing builds it.
+// files holds the console's static assets. They are served as they are, without a build step.
 //
 //go:embed page
 var files embed.FS
 
-// page serves the files, which may load nothing but each other, and speak to the pages of other nodes.
+// staticHandler serves the static assets. Its content security policy lets them load only each other, while allowing
+// requests to the consoles of other nodes.
 func staticHandler() http.Handler {
 	dir, err := fs.Sub(files, "page")
 	if err != nil {
-		panic(err) // the folder is part of the program
+		panic(err) // the directory is embedded in the binary
 	}
 	index, err := fs.ReadFile(dir, "index.html")
 	if err != nil {
@@ -37,22 +38,23 @@ func staticHandler() http.Handler {
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cache-Control", "no-cache") // a node may have another version after its restart
+		h.Set("Cache-Control", "no-cache") // the node may restart with a different version
 		h.Add("Vary", "Accept-Encoding")
 		if small, ok := compressed()[r.URL.Path]; ok && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			h.Set("Content-Encoding", "gzip")
 			h.Set("Content-Type", mime.TypeByExtension(path.Ext(r.URL.Path)))
-			_, _ = w.Write(small) // who asked may have gone
+			_, _ = w.Write(small) // the client may have disconnected
 			return
 		}
 		serve.ServeHTTP(w, r)
 	})
 }
 
-// compressed has the scripts and styles by their paths. They are compressed when the page is first opened.
+// compressed returns the gzipped scripts and stylesheets by path. They are compressed on first use.
 var compressed = sync.OnceValue(func() map[string][]byte {
 	all, z := map[string][]byte{}, gzip.NewWriter(nil)
-	_ = fs.WalkDir(files, "page", func(name string, _ fs.DirEntry, _ error) error { // nothing fails in memory
+	// The files are in memory, so nothing can fail.
+	_ = fs.WalkDir(files, "page", func(name string, _ fs.DirEntry, _ error) error {
 		if ext := path.Ext(name); ext == ".js" || ext == ".css" {
 			var small bytes.Buffer
 			text, _ := files.ReadFile(name)
@@ -66,7 +68,7 @@ var compressed = sync.OnceValue(func() map[string][]byte {
 	return all
 })
 
-// importMap returns the hash by which the browser lets the only script inside the page pass: the map of its modules.
+// importMapHash returns the CSP hash of the page's only inline script, which is its import map.
 func importMapHash(index string) string {
 	_, rest, _ := strings.Cut(index, `<script type="importmap">`)
 	text, _, _ := strings.Cut(rest, "</script>")

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// stallAfter is for how long a job may make no progress before somebody should look.
+	// stallAfter is how long a task may make no progress before it is reported as stalled.
 	stallAfter = time.Minute
-	// forgetAfter is after what time without a look a job of the same name is taken for another one.
+	// taskExpiry is the gap between updates after which a task with the same name counts as a new task.
 	taskExpiry = 3 * alertIntervalSeconds * time.Second
 )
 
-// jobsOf returns what the cluster is doing that takes long.
+// jobsOf returns the long-running jobs of the cluster.
 func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
 	all, keys := movesOf(st), int64(0)
 	for i := range nodes {
@@ -39,14 +39,14 @@ func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
 	return all
 }
 
-// movesOf returns a job for each node that is drained, and one for each other reason for which shards move. Moves that
-// have not begun count, too.
+// movesOf returns one job for each draining node, and one for each other reason for moving shards. It includes planned
+// moves that have not started.
 func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 	add := func(why string, from topology.MemberNumber, done, left int64) {
 		reason := health.MoveReason(why)
 		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
 		if why == "evacuate" {
-			job.Name, job.Reason = "Drain "+health.NameOf(st, from), "It leaves the cluster, so the others take its shards"
+			job.Name, job.Reason = "Drain "+health.NameOf(st, from), "The node is leaving, so its shards are moving to other nodes"
 		}
 		at := slices.IndexFunc(all, func(j stats.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
 		if at < 0 {
@@ -64,7 +64,7 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 		}
 	}
 	for _, m := range st.Planned {
-		// Moves for load wait until that has lasted, so they may never come.
+		// Skip planned load-balancing moves, which happen only if the imbalance persists.
 		if (m.Reason == "evacuate" || m.Reason == "even") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
@@ -72,20 +72,20 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 	return all
 }
 
-// progress remembers how far jobs were, to tell how long they will take.
+// taskTracker tracks the progress of jobs over time, to estimate how long they will take.
 type taskTracker struct {
 	jobs    map[string]*taskProgress
 	updated time.Time
 }
 
-// course is what was seen of one job.
+// taskProgress is the observed progress of one job.
 type taskProgress struct {
-	began, changed    time.Time // when it was seen first, and when it had changed last
-	initialLeft, left int64     // what was left at these times
+	began, changed    time.Time // when the job was first seen, and when it last made progress
+	initialLeft, left int64     // the work remaining at those times
 	total             int64
 }
 
-// look returns how far jobs are, and names one that has stalled.
+// update returns the progress of the jobs, and the name of a stalled one, if any.
 func (p *taskTracker) update(jobs []stats.Job, now time.Time) (all []task, stalled string) {
 	before := p.jobs
 	if now.Sub(p.updated) > taskExpiry {

@@ -8,11 +8,11 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// TestDrainHasOneBar: the shards of a node leave one after the other, and the time left is that of all of them.
+// A drain is one task although its shards move one at a time, and its estimate covers all of them.
 func TestDrainIsOneTask(t *testing.T) {
 	var p taskTracker
 	began := time.Now()
-	look := func(second int, sent int64) ([]task, string) { // of four shards with 1,000 keys each
+	look := func(second int, sent int64) ([]task, string) { // four shards with 1,000 keys each
 		st, moving := session.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
 		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
 		for i := moving + 1; i < 4; i++ {
@@ -22,11 +22,11 @@ func TestDrainIsOneTask(t *testing.T) {
 	}
 	look(0, 0)
 	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 || w[0].Progress != "2,000 of 4,000 keys, 200 a second" {
-		t.Errorf("half way: %+v", w)
+		t.Errorf("at the halfway point: %+v", w)
 	}
 	for second := 15; second < 90; second += 5 {
 		if _, stalled := look(second, 2000); (stalled == "Drain node 1") != (second > 70) {
-			t.Errorf("after %d s: %q has stalled", second, stalled)
+			t.Errorf("after %d s: stalled task = %q", second, stalled)
 		}
 	}
 }

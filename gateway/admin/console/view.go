@@ -14,27 +14,28 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// view is what the page shows of the cluster. A new one is sent each second.
+// view is the cluster state that the console displays. A new one is sent every second.
 type view struct {
-	At                int64                 `json:"at"`       // of the node that answers, Unix milliseconds
-	Self              string                `json:"self"`     // its name
-	Cluster           string                `json:"cluster"`  // "": it has no name
-	Findings          []health.Finding      `json:"findings"` // the worst first; there is always one
-	StopAdvice        [2]string             `json:"stop"`     // whether a node may be switched off, and why
-	Nodes             []nodeView            `json:"nodes"`
-	Shards            []shardView           `json:"shards"` // by number
-	Second            secondStats           `json:"second"` // of all nodes together
-	Tasks             []task                `json:"work"`
-	Events            []health.Event        `json:"events"`  // the latest first
-	Hot               []stats.HotKey        `json:"hot"`     // the keys that take most time
-	Planned           []session.PlannedMove `json:"planned"` // what a rebalance would move; the reasons are in words
-	Baseline          *stats.Baseline       `json:"usual"`   // nil: it is not known of all nodes yet
-	ReplicationFactor int                   `json:"copies"`  // how many nodes are to have each key
-	Limit             int64                 `json:"limit"`   // bytes of memory that all nodes together may use
+	At         int64            `json:"at"`       // Unix milliseconds on the serving node
+	Self       string           `json:"self"`     // name of the serving node
+	Cluster    string           `json:"cluster"`  // may be empty
+	Findings   []health.Finding `json:"findings"` // most severe first; never empty
+	StopAdvice [2]string        `json:"stop"`     // whether it is safe to stop a node, and why
+	Nodes      []nodeView       `json:"nodes"`
+	Shards     []shardView      `json:"shards"` // indexed by shard number
+	Second     secondStats      `json:"second"` // summed across all nodes
+	Tasks      []task           `json:"work"`
+	Events     []health.Event   `json:"events"` // newest first
+	Hot        []stats.HotKey   `json:"hot"`    // the most time-consuming keys
+	// The moves that a rebalance would make, with readable reasons.
+	Planned           []session.PlannedMove `json:"planned"`
+	Baseline          *stats.Baseline       `json:"usual"` // nil until every node has a baseline
+	ReplicationFactor int                   `json:"copies"`
+	Limit             int64                 `json:"limit"` // total memory limit of all nodes, in bytes
 	Commands          shellCommands         `json:"commands"`
 }
 
-// shellCommands are the command lines that the page suggests. An empty one does not apply to this node.
+// shellCommands holds the command lines that the console suggests. An empty one does not apply to this node.
 type shellCommands struct {
 	Connect string `json:"connect"`
 	Join    string `json:"join"`
@@ -44,51 +45,51 @@ type shellCommands struct {
 
 func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
 	c := shellCommands{Connect: t.RedisCLI(), Join: st.JoinCommand, Preview: t.Troupe("cluster rebalance --dry-run")}
-	if !t.TLS && t.Socket == "" { // The benchmark speaks plain TCP only.
+	if !t.TLS && t.Socket == "" { // The benchmark supports only plain TCP.
 		c.Bench = t.Troupe("bench --peer")
 	}
 	return c
 }
 
-// node is one node: what the catalog says of it, and what it says itself.
+// nodeView combines the catalog's information about a node with the node's own report.
 type nodeView struct {
 	Number   topology.MemberNumber   `json:"number"`
 	Name     string                  `json:"name"`
 	Zone     string                  `json:"zone"`
 	State    string                  `json:"state"`
 	Since    int64                   `json:"since"`
-	Address  string                  `json:"address"` // that clients connect to
-	Console  string                  `json:"console"` // The address of its page, or "" if it has none.
-	IsLeader bool                    `json:"leads"`   // the catalog
+	Address  string                  `json:"address"` // client address
+	Console  string                  `json:"console"` // URL of its console, or "" if it has none
+	IsLeader bool                    `json:"leads"`   // of the catalog
 	IsVoter  bool                    `json:"votes"`
-	Witness  bool                    `json:"witness"` // it keeps no keys
+	Witness  bool                    `json:"witness"`
 	Shards   int                     `json:"shards"`
 	InSync   []topology.MemberNumber `json:"copied_by"`
 	Syncing  []topology.MemberNumber `json:"filled_at"`
 	nodeReport
 }
 
-// itself is what a node says of itself. It is as old as Age says.
+// nodeReport is the part of a nodeView that the node itself reported.
 type nodeReport struct {
-	Age        int64       `json:"age"` // milliseconds, -1: it has said nothing yet
+	Age        int64       `json:"age"` // milliseconds since the report; -1 if there is none yet
 	Version    string      `json:"version"`
 	Started    int64       `json:"started"`
 	Processors int         `json:"processors"`
-	Limit      int64       `json:"limit"` // bytes of memory that it may use
+	Limit      int64       `json:"limit"` // memory limit in bytes
 	Second     secondStats `json:"second"`
 }
 
-// shard is one shard. Its copies are where those of its owner are.
+// shardView describes one shard. Its replicas are those of its primary.
 type shardView struct {
 	Primary topology.MemberNumber `json:"owner"`
 	Up      bool                  `json:"up"`
-	To      topology.MemberNumber `json:"to,omitempty"` // where it moves
+	To      topology.MemberNumber `json:"to,omitempty"` // destination of a move in progress
 	Keys    int64                 `json:"keys"`
 	Bytes   int64                 `json:"bytes"`
-	Rate    int64                 `json:"work"` // commands a second
+	Rate    int64                 `json:"work"` // commands per second
 }
 
-// second is what was measured in one, as figures.Values has it. Durations are in milliseconds.
+// secondStats holds one second of the metrics in stats.Values. Durations are in milliseconds.
 type secondStats struct {
 	Commands float32  `json:"commands"`
 	Reads    float32  `json:"reads"`
@@ -101,16 +102,16 @@ type secondStats struct {
 	P50      float64  `json:"p50"`
 	P99      float64  `json:"p99"`
 	Max      float64  `json:"max"`
-	Latency  []uint32 `json:"took"` // as in figures.Series: class, count, class, count …
+	Latency  []uint32 `json:"took"` // pairs of bucket and count, as from stats.Histogram.Pairs
 }
 
-// work is something long that is under way.
+// task describes a long-running operation in progress.
 type task struct {
 	Name        string  `json:"what"`
 	Reason      string  `json:"why"`
 	Fraction    float64 `json:"part"` // from 0 to 1
-	Progress    string  `json:"says"` // how far it is
-	SecondsLeft float64 `json:"left"` // seconds, -1: not known
+	Progress    string  `json:"says"` // human-readable progress
+	SecondsLeft float64 `json:"left"` // -1 if unknown
 }
 
 func newSecondStats(m *stats.Sample) secondStats {
@@ -125,7 +126,7 @@ func newSecondStats(m *stats.Sample) secondStats {
 	}
 }
 
-// compose puts together what the nodes have told.
+// buildView combines the cluster status with the nodes' latest reports. The caller must hold w.mu.
 func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	v := &view{
 		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
@@ -134,7 +135,7 @@ func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
 	v.Commands = commandsFor(c.Target, st)
 	var all stats.Sample
-	machines := map[string]bool{} // whose memory is counted: several nodes may share it
+	machines := map[string]bool{} // hosts already counted, because several nodes may share a machine's memory
 	for i := range st.Nodes {
 		n := newNodeView(st, &st.Nodes[i])
 		if m := &st.Nodes[i]; m.ConsolePort != 0 {

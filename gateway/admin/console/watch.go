@@ -18,33 +18,33 @@ import (
 )
 
 const (
-	// fresh is up to which age a node's figures count as those of now.
+	// maxStatsAge is the age up to which a node's stats count as current.
 	maxStatsAge = 2500 * time.Millisecond
-	// statusWait is how long the catalog's leader is waited for, which knows how far moves are.
+	// statusTimeout is how long to wait for the catalog leader, which knows the progress of moves.
 	statusTimeout = 300 * time.Millisecond
-	// lookBack is how many seconds each node is asked for: an answer may be late.
+	// lookbackSeconds is how many seconds of stats each poll requests, because a response may be late.
 	lookbackSeconds = 4
-	// glances is how often in a second the watcher looks at what this node knows by itself.
+	// ticksPerSecond is how often the watcher checks this node's local state.
 	ticksPerSecond = 5
 )
 
-// watcher asks all nodes how they are: each second as long as somebody watches, and now and then for alerts.
+// watcher polls all nodes for stats: every second while a console is open, and periodically for alerts.
 type watcher struct {
 	cfg          *Config
 	srv          *session.Server
 	statsCommand *command.Info
 	journal      health.Journal
 	alerts       alertState
-	done         chan struct{} // closed when run has ended
+	done         chan struct{} // closed when run has returned
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
 	reports map[topology.MemberNumber]*statsReport
-	pending map[topology.MemberNumber]bool // those whose answers are awaited
+	pending map[topology.MemberNumber]bool // nodes with an outstanding request
 	tasks   taskTracker
 }
 
-// told is what a node said last.
+// statsReport is a node's latest stats.
 type statsReport struct {
 	at          time.Time
 	node        *stats.Node
@@ -58,7 +58,8 @@ func newWatcher(cfg *Config) *watcher {
 	}
 }
 
-// run looks until ctx ends. A view is sent each second, and at once when a node falls silent or the catalog changes.
+// run is the watcher's loop, which ends when ctx is done. It sends a view every second, and immediately when a node
+// disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
 	t := time.NewTicker(time.Second / ticksPerSecond)
@@ -88,7 +89,7 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// notice tells the journal, the log and subscribers what has happened between two states of the catalog.
+// publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers.
 func (w *watcher) publishEvents(before, d *topology.Topology) {
 	for _, e := range w.journal.Observe(d, time.Now().UnixMilli()) {
 		if e.IsLoadBalancing() && d.Leader == d.Self {
@@ -103,8 +104,8 @@ func (w *watcher) publishEvents(before, d *topology.Topology) {
 	}
 }
 
-// guard does what is due for alerts at a glance. The leader raises them, and so does a node that has lost touch with it.
-// Whoever has raised one tells of its end.
+// checkAlerts does the alert work for one tick. Alerts are raised by the catalog leader, and by a node that has lost
+// quorum. The node that raised an alert also reports its resolution.
 func (w *watcher) checkAlerts(ctx context.Context, d *topology.Topology, tick int) {
 	if tick == 0 {
 		w.probe()
@@ -118,7 +119,7 @@ func (w *watcher) checkAlerts(ctx context.Context, d *topology.Topology, tick in
 	}
 }
 
-// probe finds out what only the file system knows.
+// probe samples the values that come from the file system: disk usage and certificate expiry.
 func (w *watcher) probe() {
 	if w.cfg.Dir != "" {
 		w.srv.Samples.DiskUsage.Store(int64(1000 * stats.DiskUsed(w.cfg.Dir)))
@@ -128,8 +129,8 @@ func (w *watcher) probe() {
 	}
 }
 
-// cutOff returns the nodes whose processes have answered once, and to which there is no stream now. That is known at
-// once when a process is killed, seconds before gossip says so.
+// disconnectedNodes returns the nodes whose current incarnation has reported before but that have no peer connection
+// now. This detects a killed process immediately, seconds before gossip does.
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -142,12 +143,12 @@ func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	return nodes
 }
 
-// words are those of TROUPE STATS.
+// statsArgs returns the arguments of a TROUPE STATS command.
 func (w *watcher) statsArgs(step, since int64) [][]byte {
 	return [][]byte{[]byte("troupe"), []byte("stats"), fmt.Append(nil, step), fmt.Append(nil, since)}
 }
 
-// askAll asks each node that does not owe an answer.
+// pollNodes requests stats from every node that has no request outstanding.
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
 	w.storeReport(commands.NodeStats(w.srv, args))
@@ -168,7 +169,7 @@ func (w *watcher) pollNodes(now time.Time) {
 	}
 }
 
-// eachNode calls f with what each node has answered. A node that answers with an error is left out.
+// eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
 func eachNode(a session.PeerReplies, f func(*stats.Node)) {
 	a.Each(func(_ topology.MemberNumber, v reply.Value) {
 		n := &stats.Node{}
@@ -178,7 +179,7 @@ func eachNode(a session.PeerReplies, f func(*stats.Node)) {
 	})
 }
 
-// take keeps what a node has told.
+// storeReport stores a node's stats.
 func (w *watcher) storeReport(f *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -189,7 +190,7 @@ func (w *watcher) storeReport(f *stats.Node) {
 	w.reports[topology.MemberNumber(f.Number)] = next
 }
 
-// look puts together what is known now.
+// currentView builds a view from the latest reports.
 func (w *watcher) currentView(ctx context.Context) *view {
 	now := time.Now()
 	st := w.status(ctx)
@@ -198,7 +199,8 @@ func (w *watcher) currentView(ctx context.Context) *view {
 	return w.buildView(st, now)
 }
 
-// status returns what the catalog says. What only its leader knows is missing if that does not answer at once.
+// status returns the cluster status. Details that only the catalog leader knows are missing unless it responds within
+// statusTimeout.
 func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	if c := w.srv.Recoverer(); c != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -210,7 +212,7 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 		}
 	}
 	d := *w.srv.Env.Topology.Load()
-	if len(d.Members) == 0 { // a node on its own
+	if len(d.Members) == 0 { // a standalone node
 		d.Members = []topology.Member{{Number: d.Self, Name: "this node", Status: topology.Status{State: topology.Up}}}
 	}
 	st := session.StatusOf(&d)
@@ -220,7 +222,8 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	return st
 }
 
-// gather asks all nodes, and waits for them. One that does not answer in time is missing.
+// gather requests stats from all nodes and waits for the responses. If they do not arrive in time, it returns only this
+// node's stats.
 func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []stats.Node {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()
@@ -239,18 +242,18 @@ func (w *watcher) gather(ctx context.Context, step, since int64, more ...string)
 	return all
 }
 
-// count returns how many watch.
+// viewerCount returns the number of subscribers.
 func (w *watcher) viewerCount() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.viewers)
 }
 
-// show sends a view to all who watch. Who has not read the last one gets only this.
+// broadcast sends a view to all subscribers. It replaces any earlier view that a subscriber has not read yet.
 func (w *watcher) broadcast(v *view) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		return // there is nothing in a view that JSON has no form for
+		return // cannot happen: every field can be encoded
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -263,7 +266,7 @@ func (w *watcher) broadcast(v *view) {
 	}
 }
 
-// watch returns a channel that gets views as JSON, until leave is called.
+// subscribe returns a channel that receives JSON-encoded views until unsubscribe is called.
 func (w *watcher) subscribe() (views chan []byte, unsubscribe func()) {
 	views = make(chan []byte, 1)
 	w.mu.Lock()

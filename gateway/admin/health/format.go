@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Called returns what people call a node.
+// DisplayName returns a node's name, or its number if it has no name.
 func DisplayName(n *session.NodeStatus) string {
 	if n.Name != "" {
 		return n.Name
@@ -24,7 +24,7 @@ func countIs(n int, what string) string {
 	return fmt.Sprintf("%d %ss are", n, what)
 }
 
-// Count is a number of things.
+// Plural returns a formatted number followed by a noun in the singular or plural.
 func Plural(n, what string) string {
 	if n == "1" {
 		return "1 " + what
@@ -49,7 +49,7 @@ func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) 
 	return nodes
 }
 
-// keepers returns how many nodes keep keys.
+// dataNodeCount returns the number of nodes that are not witnesses.
 func dataNodeCount(st *session.ClusterStatus) (nodes int) {
 	for i := range st.Nodes {
 		if !st.Nodes[i].Witness {
@@ -59,7 +59,7 @@ func dataNodeCount(st *session.ClusterStatus) (nodes int) {
 	return nodes
 }
 
-// up returns the nodes that keep keys and are up.
+// upDataNodes returns the nodes that are up and are not witnesses.
 func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == topology.Up.String() && !n.Witness {
@@ -69,7 +69,7 @@ func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	return nodes
 }
 
-// heirs names the nodes that have a copy of what n has, and answer.
+// promotionCandidates names the in-sync replicas of n that are reachable.
 func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) string {
 	var all []*session.NodeStatus
 	for _, number := range n.InSync {
@@ -80,7 +80,7 @@ func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) strin
 	return joinNames(all)
 }
 
-// silence returns for how many seconds a node has been silent, below 0 if nobody knows.
+// unresponsiveSeconds returns how long a node has been unresponsive, or -1 if that is unknown.
 func unresponsiveSeconds(c *Cluster, n *session.NodeStatus) int64 {
 	if at := cmp.Or(n.LastHeartbeat, n.Since); at > 0 {
 		return max(c.Now-at, 0) / 1000
@@ -102,7 +102,7 @@ func forSuffix(c *Cluster, n *session.NodeStatus) string {
 	return ""
 }
 
-// Span is a number of seconds in one unit.
+// FormatSeconds formats a number of seconds in a single unit.
 func FormatSeconds(seconds int64) string {
 	switch {
 	case seconds < 120:
@@ -115,12 +115,12 @@ func FormatSeconds(seconds int64) string {
 	return fmt.Sprintf("%d days", seconds/(24*3600))
 }
 
-// NameOf returns what people call the node with a number.
+// NameOf returns the display name of the node with the given number.
 func NameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 	return DisplayName(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
 }
 
-// Exact is a number that is not negative, with commas between thousands.
+// FormatCount formats a non-negative number with thousands separators.
 func FormatCount(n int64) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
@@ -128,14 +128,14 @@ func FormatCount(n int64) string {
 	return fmt.Sprintf("%s,%03d", FormatCount(n/1000), n%1000)
 }
 
-// reasons are those of moves, by their names in session.MoveStatus.
+// moveReasons maps the reason codes of session.MoveStatus to descriptions.
 var moveReasons = map[string]string{
-	"evacuate": "a node leaves",
-	"rest":     "a node restarts",
-	"even":     "each node gets its share of the shards",
-	"load":     "one node had much more data than the other",
-	"busy":     "one node ran many more commands than the other",
+	"evacuate": "a node is leaving",
+	"rest":     "a node is restarting",
+	"even":     "evening out the number of shards per node",
+	"load":     "evening out data size",
+	"busy":     "evening out command load",
 }
 
-// Reason says why a shard moves, as a part of a sentence. why is as in session.MoveStatus.
-func MoveReason(why string) string { return cmp.Or(moveReasons[why], "somebody has asked for it") }
+// MoveReason describes why a shard moves, as a sentence fragment. why is a reason code from session.MoveStatus.
+func MoveReason(why string) string { return cmp.Or(moveReasons[why], "requested by an operator") }

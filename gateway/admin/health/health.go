@@ -13,44 +13,45 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// Level is how bad something is.
+// Level is the severity of a finding.
 type Level string
 
-// The levels, the worst last.
+// The levels. See severityRank for their order.
 const (
 	OK       Level = "ok"
-	Unused   Level = "open"     // all is well, and nobody has used it yet
-	Silenced Level = "silenced" // it would be Warn, but somebody knows of it
-	Warn     Level = "warn"     // all are answered, but something needs a person, or is less safe
-	Critical Level = "bad"      // some clients are not answered right now, or data was lost
+	Unused   Level = "open"     // healthy, and still empty
+	Silenced Level = "silenced" // a warning that an operator has silenced
+	Warn     Level = "warn"     // all clients are served, but redundancy is reduced or action is needed
+	Critical Level = "bad"      // some clients are not being served, or data was lost
 )
 
 var severityRank = map[Level]int{Silenced: -1, OK: 0, Unused: 0, Warn: 1, Critical: 2}
 
-// Finding is something that a person should know.
+// Finding is the result of a health check.
 type Finding struct {
-	Name        string `json:"name"` // for programs: it stays, whatever the sentences say
+	Name        string `json:"name"` // a stable identifier, independent of the wording
 	Level       Level  `json:"level"`
 	Summary     string `json:"say"`            // one sentence
-	Detail      string `json:"why"`            // what it costs whom, and what happens next
-	Action      string `json:"cure"`           // a command that helps, as a client says it; "": none is needed
-	ActionLabel string `json:"does,omitempty"` // what that does, as a button says it
-	// Command is Cure as a shell command, with the options that reach the cluster. Judge sets it.
+	Detail      string `json:"why"`            // the impact, and what happens next
+	Action      string `json:"cure"`           // a Redis command that helps, or "" if none is needed
+	ActionLabel string `json:"does,omitempty"` // the button label for Action
+	// Command is Action as a shell command, with the options to connect to the cluster. Evaluate sets it.
 	Command string `json:"command,omitempty"`
-	Key     string `json:"key,omitempty"` // that Why or Cure names, for users who may not see it
+	Key     string `json:"key,omitempty"` // the key named in Detail or Action, so that it can be redacted
 }
 
-// Cluster is what is judged.
+// Cluster is the input to the health checks.
 type Cluster struct {
 	Status  *session.ClusterStatus
-	Nodes   []stats.Node // those that have answered lately
-	Stalled string       // long work that has made no progress for a minute, "": there is none
+	Nodes   []stats.Node // the nodes that have reported recently
+	Stalled string       // a task that has made no progress for a minute, if any
 	Now     int64        // Unix milliseconds
 	// Target is the node that suggested commands connect to.
 	Target suggest.Target
 }
 
-// Judge returns what there is to say, the worst first. The first says how the cluster is as a whole.
+// Evaluate runs all checks and returns the findings, most severe first. There is always at least one, and the first
+// summarizes the state of the cluster.
 func Evaluate(c *Cluster) []Finding {
 	var all []Finding
 	for _, check := range checks {
@@ -64,7 +65,7 @@ func Evaluate(c *Cluster) []Finding {
 	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
 		first := healthyFinding(c)
 		if len(all) > 0 {
-			first = Finding{Name: "well", Level: OK, Summary: "All data is served. Nothing new needs you.", Detail: countIs(len(all), "alert") + " silenced."}
+			first = Finding{Name: "well", Level: OK, Summary: "All data is available. There are no new alerts.", Detail: countIs(len(all), "alert") + " silenced."}
 		}
 		all = append(all, first)
 	}
@@ -87,7 +88,7 @@ func (f *Finding) merge(other *Finding) *Finding {
 	if !strings.Contains(f.Summary, other.Summary) {
 		f.Summary += " " + other.Summary
 	}
-	// A finding names one key at most, because the console must hide that key from users who may not read it.
+	// A finding names at most one key, because the console must hide that key from users who may not read it.
 	if other.Key == "" && !strings.Contains(f.Detail, other.Detail) {
 		f.Detail += " " + other.Detail
 	}
@@ -97,8 +98,8 @@ func (f *Finding) merge(other *Finding) *Finding {
 	return f
 }
 
-// suggestForget suggests the removal of a node, if the cluster would accept that: a node that is only unreachable
-// cannot be removed yet. The first suggestion becomes the finding's cure. Later ones are returned as a sentence.
+// suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
+// cannot be removed. The first suggestion becomes the finding's action, and later ones are returned as a sentence.
 func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence string) {
 	switch {
 	case n.State != topology.Down.String():
@@ -110,13 +111,13 @@ func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence 
 	return ""
 }
 
-// checks are in the order in which findings of one level are shown.
+// checks lists the health checks. Findings of equal severity are shown in this order.
 var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull), perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes, checkUnderReplicated, perNode(checkLastSave), perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard, perNode(checkLatency), perNode(checkClients),
 	perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkSyncTime), perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount, checkVersions, checkImport,
 }
 
-// silenced tells whether the setting alert-silence names a finding, with a time that has not come.
+// silenced reports whether the alert-silence setting has an unexpired entry for the named finding.
 func (c *Cluster) silenced(name string) bool {
 	if len(c.Nodes) == 0 {
 		return false
@@ -131,21 +132,21 @@ func (c *Cluster) silenced(name string) bool {
 func checkQuorum(c *Cluster) *Finding {
 	st := c.Status
 	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(unresponsiveNodes(st)) == 0 {
-		return nil // A stalled node gives up its lease by itself, and nodeStalled reports that.
+		return nil // A stalled node gives up its lease deliberately, and checkStalledNodes reports that.
 	}
 	missing := joinNames(unresponsiveNodes(st))
 	if missing == "" && st.Missing != nil {
 		missing = strings.Join(st.Missing.Nodes, ", ")
 	}
-	const summary = "This node has lost touch with most of the cluster."
+	const summary = "This node has lost quorum."
 	if missing == "" {
 		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-			Detail: "It answers for no keys just now. No node is known to be gone: they elect a leader, or their machines have too much to do."}
+			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or the machines are overloaded."}
 	}
 	return &Finding{
 		Name: "no_quorum", Level: Critical, Summary: summary,
-		Detail: "It answers for no keys until enough of the others are back: " + missing + ". If they are gone for good, the rest can go on without them.",
-		Action: "TROUPE RECOVER", ActionLabel: "Go on without them",
+		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". If they are permanently lost, the remaining nodes can recover without them.",
+		Action: "TROUPE RECOVER", ActionLabel: "Recover without them",
 	}
 }
 
@@ -159,31 +160,31 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	if down == 0 || !st.Quorum {
 		return nil
 	}
-	f := &Finding{Name: "shards_unserved", Level: Critical, Summary: fmt.Sprintf("%d of %d shards do not answer.", down, len(st.Shards))}
+	f := &Finding{Name: "shards_unserved", Level: Critical, Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
 	var why []string
 	for _, n := range unresponsiveNodes(st) {
 		if n.Shards == 0 || c.partitionedFrom(n.Number) {
 			continue
 		}
-		detail := DisplayName(n) + " stopped answering" + agoSuffix(c, n) + "."
+		detail := DisplayName(n) + " stopped responding" + agoSuffix(c, n) + "."
 		switch {
 		case promotionCandidates(st, n) != "":
-			detail += " " + promotionCandidates(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
+			detail += " " + promotionCandidates(st, n) + " has an in-sync replica and will take over shortly. No action is needed: commands wait, and no data is lost."
 		case len(n.InSync) > 0:
-			detail += " No node that has a copy of its keys answers either."
+			detail += " Its replicas are not responding either."
 		case st.Node(n.StoredAt) != nil:
-			detail += " Start it again. If it is lost, " + DisplayName(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
-			detail += f.suggestRemoval("Go on with the copy", n)
+			detail += " Restart it. If it is permanently lost, " + DisplayName(st.Node(n.StoredAt)) + " has a replica of its data on disk."
+			detail += f.suggestRemoval("Remove it and use the on-disk replica", n)
 		case n.OnDisk:
-			detail += " Start it again: its keys are on its disk, and come back with it."
-			detail += f.suggestRemoval("Give its keys up", n)
+			detail += " Restart it: its data is on its disk and will be recovered."
+			detail += f.suggestRemoval("Remove it and abandon its data", n)
 		case st.Node(n.StaleAt) != nil:
 			detail += " " + DisplayName(st.Node(n.StaleAt)) + " has a stale replica, which lacks the latest writes. " +
-				"It takes over when " + DisplayName(n) + " is restarted or forgotten."
-			detail += f.suggestRemoval("Go on with the stale replica", n)
+				"That replica is promoted when " + DisplayName(n) + " is restarted or removed."
+			detail += f.suggestRemoval("Remove it and use the stale replica", n)
 		default:
-			detail += " Its keys were only there."
-			detail += f.suggestRemoval("Go on without them", n)
+			detail += " Its data has no replica."
+			detail += f.suggestRemoval("Remove it and abandon its data", n)
 		}
 		why = append(why, detail)
 	}
@@ -191,53 +192,53 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	return f
 }
 
-// gone reports the nodes that do not answer and have no shards any more.
+// checkDownNodes reports unresponsive nodes that no longer have any shards.
 func checkDownNodes(c *Cluster) *Finding {
 	f := &Finding{Name: "node_gone", Level: Warn}
 	var summary, why []string
 	for _, n := range unresponsiveNodes(c.Status) {
 		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
-			summary = append(summary, DisplayName(n)+" is gone.")
-			why = append(why, DisplayName(n)+" has not answered"+forSuffix(c, n)+
-				". Start it again when you can, or let the others forget it."+f.suggestRemoval("Forget "+DisplayName(n), n))
+			summary = append(summary, DisplayName(n)+" is down.")
+			why = append(why, DisplayName(n)+" has not responded"+forSuffix(c, n)+
+				". Restart it when you can, or remove it from the cluster."+f.suggestRemoval("Forget "+DisplayName(n), n))
 		}
 	}
 	if summary == nil {
 		return nil
 	}
 	if checkUnavailableShards(c) == nil {
-		summary = append(summary, "All data is served.")
+		summary = append(summary, "All data is available.")
 	}
 	if quorumCriticalNode(c.Status) != nil {
-		why = append(why, "Until then one more failure may stop the cluster.")
+		why = append(why, "Until then, one more failure could lose quorum.")
 	}
 	f.Summary, f.Detail = strings.Join(summary, " "), strings.Join(why, " ")
 	return f
 }
 
-// rests is a node that was told to end, and has lent its shards until it is back.
+// checkRestartingNodes reports nodes that shut down gracefully and whose shards other nodes serve until they return.
 func checkRestartingNodes(c *Cluster) *Finding {
 	st := c.Status
 	var f *Finding
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Restarting && n.Shards == 0 && st.Quorum {
-			f = f.merge(warning("node_rests", DisplayName(n)+" was stopped, and keeps its place.",
-				"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over."))
+			f = f.merge(warning("node_rests", DisplayName(n)+" was stopped and is expected to restart.",
+				"Other nodes are serving its keys. Restart it. Re-replication starts only after replace-after seconds."))
 		}
 	}
 	if f == nil {
 		return nil
 	}
 	if checkUnavailableShards(c) == nil {
-		f.Summary += " All data is served."
+		f.Summary += " All data is available."
 	}
 	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.ReplicationFactor > 1 {
-		f.Detail += fmt.Sprintf(" Until then %s held only once: stop no other node.", countIs(short, "shard"))
+		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.", countIs(short, "shard"))
 	}
 	return f
 }
 
-// resting returns a node that rests, nil if none does.
+// restartingNode returns a node that is in a graceful restart, or nil if there is none.
 func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 	if i := slices.IndexFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Restarting }); i >= 0 {
 		return &st.Nodes[i]
@@ -245,7 +246,7 @@ func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 	return nil
 }
 
-// uncopied counts the shards that no copy could take over, of the owners that count.
+// underReplicated counts the available shards that have no in-sync replica, among those whose primary include accepts.
 func underReplicated(st *session.ClusterStatus, include func(primary *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
 		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
@@ -255,7 +256,7 @@ func underReplicated(st *session.ClusterStatus, include func(primary *session.No
 	return shards
 }
 
-// heldOnce are shards that lack copies which the cluster is to have, unless they wait for a node that rests.
+// checkUnderReplicated reports shards without an in-sync replica, except those that are waiting for a restarting node.
 func checkUnderReplicated(c *Cluster) *Finding {
 	st := c.Status
 	if st.ReplicationFactor < 2 || len(upDataNodes(st)) < 2 {
@@ -267,65 +268,63 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		return nil
 	}
 	f := &Finding{
-		Name: "held_once", Level: Warn, Summary: fmt.Sprintf("%s held only once.", countIs(short, "shard")),
-		Detail: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done. " +
-			"A copy is made only where it fits into maxmemory: if this lasts, raise that, or add a node.",
+		Name: "held_once", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(short, "shard")),
+		Detail: "If their primary failed now, its latest writes would be lost. Re-replication is automatic; do not stop any node until it finishes. A replica is created only on a node where it fits within maxmemory, so if this persists, raise maxmemory or add a node.",
 	}
 	if len(c.partitions()) > 0 {
-		f.Detail = "If their node failed now, its latest changes would be lost. A node that does not reach its partner cannot copy them: stop no node before the way is back."
+		f.Detail = "If their primary failed now, its latest writes would be lost. A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is resolved."
 	}
 	return f
 }
 
-// fewShards are nodes that can get no shard.
+// checkShardCount reports a cluster with more data nodes than shards.
 func checkShardCount(c *Cluster) *Finding {
 	shards, nodes := len(c.Status.Shards), dataNodeCount(c.Status)
 	if shards == 0 || nodes <= shards {
 		return nil
 	}
 	return &Finding{
-		Name: "few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d can serve no keys of their own.", nodes-shards, nodes),
-		Detail: "The number of shards never changes. Create a new cluster with a higher --shards, run `troupe backup DIR`, " +
-			"and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
+		Name: "few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.", nodes-shards, nodes),
+		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
 	}
 }
 
-// well says that nothing needs anybody.
+// healthyFinding returns the finding for a cluster without problems, which describes its redundancy.
 func healthyFinding(c *Cluster) Finding {
 	st := c.Status
 	shards, nodes := countIs(len(st.Shards), "shard"), dataNodeCount(st)
-	f := Finding{Name: "well", Level: OK, Summary: "All is well. Nothing needs you."}
+	f := Finding{Name: "well", Level: OK, Summary: "The cluster is healthy. No action is needed."}
 	switch {
 	case drainedNodeMessage(st) != "":
-		f.Detail = drainedNodeMessage(st) + " " + shards + " served by the others."
+		f.Detail = drainedNodeMessage(st) + " " + shards + " served by the other nodes."
 	case nodes < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
-		return Finding{Name: "fresh", Level: Unused, Summary: "Ready, and still empty.",
-			Detail: "Connect any Redis client. One node alone holds everything once: start a second, and there are copies."}
+		return Finding{Name: "fresh", Level: Unused, Summary: "The cluster is ready and empty.",
+			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable replication."}
 	case nodes < 2:
-		f.Detail = shards + " served by one node. Start a second, and there are copies."
+		f.Detail = shards + " served by a single node. Start a second node to enable replication."
 	case st.ReplicationFactor < 2:
-		f.Detail = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
-		f.Action, f.ActionLabel = "CONFIG SET replication-factor 2", "Keep copies"
+		f.Detail = fmt.Sprintf("%s available on %d of %d nodes. Replication is off: if a node fails, its keys become unavailable or are lost.", shards, nodes, nodes)
+		f.Action, f.ActionLabel = "CONFIG SET replication-factor 2", "Enable replication"
 	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
-		f.Summary = "All data is served. Nothing needs you."
-		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)
+		f.Summary = "All data is available. No action is needed."
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. More replicas are still syncing. Until they finish, the cluster tolerates fewer failures than the replication factor implies.", shards, nodes, nodes)
 	case quorumCriticalNode(st) != nil && len(st.Nodes) > 2:
-		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it, until more nodes have a vote: they get it by themselves.",
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum until more nodes become voters, which happens automatically.",
 			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)))
 	case quorumCriticalNode(st) != nil:
-		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or a witness with `%s`, and any may stop.",
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum. Add a third node, or a witness with `%s`.",
 			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)), st.JoinCommand+" --witness")
 	default:
-		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Any one node can fail without data loss.", shards, nodes, nodes)
 	}
 	return f
 }
 
-// emptied says which node has been drained, "" if none has.
+// drainedNodeMessage returns a sentence about a fully drained node, or "" if there is none.
 func drainedNodeMessage(st *session.ClusterStatus) string {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == topology.Leaving.String() && st.Drained(n) {
-			return DisplayName(n) + " is empty: safe to switch off."
+			return DisplayName(n) + " is drained and safe to stop."
 		}
 	}
 	return ""
@@ -340,7 +339,7 @@ func (c *Cluster) totalKeys() (keys int64) {
 	return keys
 }
 
-// needed returns a node without which no majority of the catalog's voters is left, nil if there is none.
+// quorumCriticalNode returns a voter whose loss would leave the catalog without quorum, or nil if there is none.
 func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
 	var voters []*session.NodeStatus
 	for _, n := range st.Voters {
@@ -354,7 +353,7 @@ func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
 	return voters[0]
 }
 
-// MayStop says whether a node may be switched off now, and why.
+// StopAdvice returns a summary of whether it is safe to stop a node now, and the reason.
 func StopAdvice(c *Cluster) (summary, why string) {
 	st := c.Status
 	alive, unreplicated := upDataNodes(st), 0
@@ -365,21 +364,21 @@ func StopAdvice(c *Cluster) (summary, why string) {
 	}
 	switch {
 	case drainedNodeMessage(st) != "":
-		return drainedNodeMessage(st), "The others serve all keys"
+		return drainedNodeMessage(st), "The other nodes serve all keys"
 	case dataNodeCount(st) < 2:
-		return "One node: nothing is copied.", "Start a second one"
+		return "Single node: there is no replication.", "Start a second node"
 	case len(c.partitions()) > 0:
-		return "Stop no node now.", "Some do not reach each other"
+		return "Do not stop any node.", "Some nodes cannot reach each other"
 	case len(alive) < dataNodeCount(st) || len(unresponsiveNodes(st)) > 0:
-		return "Stop no other node now.", "One is missing, or leaves"
+		return "Do not stop another node.", "A node is already down or leaving"
 	case st.ReplicationFactor < 2:
-		return "Any node may be told to stop: it hands its keys over first.", "What a node had that crashes is lost without copies"
+		return "Any node can be stopped gracefully; it hands off its keys first.", "Replication is off, so a crash can lose a node's keys"
 	case unreplicated > 0:
-		return "Stop no node now.", fmt.Sprintf("What %s lacks a copy, which is being made", nodesHave(unreplicated))
+		return "Do not stop any node.", fmt.Sprintf("Re-replication is in progress: %s no in-sync replica", nodesHave(unreplicated))
 	case quorumCriticalNode(st) != nil:
-		return "Do not switch off " + DisplayName(quorumCriticalNode(st)) + ".", "The rest would wait for it. Told to stop, it hands over first"
+		return "Do not power off " + DisplayName(quorumCriticalNode(st)) + ".", "The cluster would lose quorum. A graceful shutdown is safe"
 	}
-	return "Any node may be stopped now.", ""
+	return "Any one node can be stopped now.", ""
 }
 
 func nodesHave(nodes int) string {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// three returns a cluster of three nodes that have four shards each, with copies of each other's.
+// threeNodes returns a cluster of three nodes with four shards each, at the given replication factor.
 func threeNodes(replicationFactor int) *session.ClusterStatus {
 	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: replicationFactor}}
 	for i := range 12 {
@@ -26,7 +26,7 @@ func threeNodes(replicationFactor int) *session.ClusterStatus {
 	return st
 }
 
-// die makes the second node stop answering.
+// failSecondNode makes the second node unreachable.
 func failSecondNode(st *session.ClusterStatus) {
 	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = session.Unreachable, 98_000
 	for i := range st.Shards {
@@ -39,25 +39,25 @@ func TestEvaluate(t *testing.T) {
 		copies int
 		change func(*session.ClusterStatus)
 		level  Level
-		says   []string // in what the first finding says, and why
+		says   []string // substrings of the first finding's summary and detail
 		cure   string
 	}{
-		"well":         {2, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
-		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{2} }, OK, []string{"If b stops, the rest waits"}, ""},
-		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1, 2} }, OK, []string{"until more nodes have a vote"}, ""},
-		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []topology.MemberNumber{3} }, OK, []string{"still being filled"}, ""},
-		"two and a witness": {2, func(st *session.ClusterStatus) {
+		"well":                   {2, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
+		"one voter":              {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{2} }, OK, []string{"Losing b would lose quorum"}, ""},
+		"just bootstrapped":      {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1, 2} }, OK, []string{"until more nodes become voters"}, ""},
+		"second replica syncing": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []topology.MemberNumber{3} }, OK, []string{"still syncing"}, ""},
+		"two nodes and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true}}
 			for i := range st.Shards {
 				st.Shards[i].Primary = topology.MemberNumber(i%2 + 1)
 			}
 		}, OK,
-			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
-		"each key once":       {1, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "held once"}, "CONFIG SET replication-factor 2"},
-		"died, with a copy":   {2, failSecondNode, Critical, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":       {1, failSecondNode, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE REMOVE b"},
-		"died, with a disk":   {1, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE REMOVE b"},
-		"died, with its copy": {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"No node that has a copy"}, ""},
+			[]string{"on 2 of 2 nodes", "Any one node can fail"}, ""},
+		"replication off":                  {1, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "Replication is off"}, "CONFIG SET replication-factor 2"},
+		"failed with a replica":            {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable", "b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
+		"failed without a replica":         {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"}, "TROUPE REMOVE b"},
+		"failed with data on disk":         {1, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Restart it", "disk"}, "TROUPE REMOVE b"},
+		"failed together with its replica": {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"replicas are not responding"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].Shards = 0
@@ -66,10 +66,10 @@ func TestEvaluate(t *testing.T) {
 					st.Shards[i].Primary, st.Shards[i].Up = 3, true
 				}
 			}
-		}, Warn, []string{"b is gone. All data is served."}, "TROUPE REMOVE b"},
-		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
-		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
-		"no majority":            {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Quorum = false }, Critical, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
+		}, Warn, []string{"b is down. All data is available."}, "TROUPE REMOVE b"},
+		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 nodes cannot be the primary", "--shards"}, ""},
+		"replica missing":        {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
+		"no quorum":              {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Quorum = false }, Critical, []string{"lost quorum", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := threeNodes(c.copies)
@@ -80,17 +80,17 @@ func TestEvaluate(t *testing.T) {
 			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
 			for _, says := range c.says {
 				if !strings.Contains(f.Summary+" "+f.Detail, says) {
-					t.Errorf("%q, %q does not say %q", f.Summary, f.Detail, says)
+					t.Errorf("%q, %q does not contain %q", f.Summary, f.Detail, says)
 				}
 			}
 			if f.Level != c.level || f.Action != c.cure {
-				t.Errorf("got %s with the cure %q, want %s with %q", f.Level, f.Action, c.level, c.cure)
+				t.Errorf("got %s with action %q, want %s with %q", f.Level, f.Action, c.level, c.cure)
 			}
 		})
 	}
 }
 
-// TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
+// During a graceful restart no re-replication starts, and neither the status nor the findings claim that it does.
 func TestGracefulRestart(t *testing.T) {
 	for _, state := range []topology.State{topology.Leaving, topology.Down} {
 		d := &topology.Topology{Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3}}
@@ -105,11 +105,11 @@ func TestGracefulRestart(t *testing.T) {
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
-				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.Syncing)
+				t.Errorf("%s: %s is reported as syncing to %v", state, n.Name, n.Syncing)
 			}
 		}
 		all := Evaluate(&Cluster{Status: st})
-		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Detail, "3 shards are held only once") {
+		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Detail, "3 shards are under-replicated") {
 			t.Errorf("%s: %+v", state, all)
 		}
 	}
@@ -119,25 +119,25 @@ func TestVitals(t *testing.T) {
 	type node = stats.Node
 	usual := &stats.Baseline{P99: stats.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
-		"b has used 91 %":           func(n *node) { n.MemoryLimit = 100 },
-		"All is well.":              func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
-		"All is well. Nothing":      func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 2.5 },
-		"b is full in 15 min":       func(n *node) { n.Vitals.Growth = 1 },
-		"b is slower than usual":    func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 4 },
-		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
-		"has not read 20 MB":        func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
-		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200" },
-		"Writes are refused":        func(n *node) { n.Vitals.TooFewReplicas = true },
-		"is 85 % full":              func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
-		"Nothing new needs you":     func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200" },
-		"takes 300 ms to sync":      func(n *node) { n.Vitals.SyncMillis = 300 },
-		"could not be saved":        func(n *node) { n.Vitals.SaveFailed = true },
-		"expires in 3 days":         func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
-		"One key takes 70 MB":       func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
-		"has met a defect":          func(n *node) { n.Vitals.Panics = 1 },
-		"One key takes 50 % of all": func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
-		"Nothing needs you.":        func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4 },
-		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}} },
+		"b has used 91%":                                func(n *node) { n.MemoryLimit = 100 },
+		"The cluster is healthy.":                       func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
+		"The cluster is healthy. No action":             func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 2.5 },
+		"b will run out of memory in 15 min":            func(n *node) { n.Vitals.Growth = 1 },
+		"b is slower than usual":                        func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 4 },
+		"9,000 client connections; the limit is 10,000": func(n *node) { n.Vitals.MaxClients = 10_000 },
+		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
+		"b is refusing writes":                          func(n *node) { n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200" },
+		"Writes are refused":                            func(n *node) { n.Vitals.TooFewReplicas = true },
+		"is 85 % full":                                  func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
+		"There are no new alerts":                       func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200" },
+		"takes 300 ms to sync":                          func(n *node) { n.Vitals.SyncMillis = 300 },
+		"could not be saved":                            func(n *node) { n.Vitals.SaveFailed = true },
+		"expires in 3 days":                             func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
+		"One key uses 70 MB":                            func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
+		"recovered from a panic":                        func(n *node) { n.Vitals.Panics = 1 },
+		"One key accounts for 50% of all":               func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
+		"No action is needed.":                          func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4 },
+		"Shard 4 runs 12.0 times":                       func(n *node) { n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}} },
 	} {
 		n := node{Number: 2, MemoryLimit: 1000, History: stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}}}
 		change(&n)
@@ -147,7 +147,7 @@ func TestVitals(t *testing.T) {
 	}
 }
 
-// TestJournal tells what has changed between two directories.
+// The journal reports what changed between two topologies.
 func TestJournal(t *testing.T) {
 	at := func(epoch uint64, change func(*topology.Topology)) *topology.Topology {
 		d := &topology.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]topology.Assignment, 6)}
@@ -170,7 +170,7 @@ func TestJournal(t *testing.T) {
 	var j Journal
 	j.Observe(at(1, move(0)), 0)
 	j.Observe(at(2, move(1)), 1000)
-	j.Observe(at(3, move(3)), 2000) // soon after: one event
+	j.Observe(at(3, move(3)), 2000) // merged with the previous move
 	j.Observe(at(4, func(d *topology.Topology) {
 		move(3)(d)
 		d.Members[1].State = topology.Down
@@ -187,7 +187,7 @@ func TestJournal(t *testing.T) {
 	for _, e := range j.All() {
 		got = append(got, e.Message)
 	}
-	want := "a took over 3 shards of b, which had been silent for 2.6 s; b stopped answering; 3 shards moved from a to b: each node gets its share of the shards"
+	want := "a took over 3 shards from b, which had been unresponsive for 2.6 s; b went down; 3 shards moved from a to b: evening out the number of shards per node"
 	if s := strings.Join(got, "; "); s != want {
 		t.Errorf("got  %s\nwant %s", s, want)
 	}
@@ -195,10 +195,10 @@ func TestJournal(t *testing.T) {
 
 func TestStopAdvice(t *testing.T) {
 	for want, change := range map[string]func(*session.ClusterStatus){
-		"Any node may be stopped now.": func(*session.ClusterStatus) {},
-		"Stop no other node now.":      failSecondNode,
-		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
-		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
+		"Any one node can be stopped now.": func(*session.ClusterStatus) {},
+		"Do not stop another node.":        failSecondNode,
+		"Do not stop any node.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
+		"Do not power off a.":              func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
 	} {
 		st := threeNodes(2)
 		change(st)
@@ -208,7 +208,7 @@ func TestStopAdvice(t *testing.T) {
 	}
 }
 
-// TestVerdictNamesEverything checks that a problem does not hide the same or another problem on a different node.
+// A problem on one node does not hide the same or a different problem on another node.
 func TestFindingsCoverAllNodes(t *testing.T) {
 	st := threeNodes(2)
 	for i, name := range []string{"d", "e"} {
@@ -220,7 +220,7 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
 		verdict += f.Summary + " " + f.Detail + " " + f.Command + "\n"
 	}
-	for _, want := range []string{"disk of a", "b refuses writes", "disk of c", "d is gone", "e is gone", "remove d", "remove e"} {
+	for _, want := range []string{"disk of a", "b is refusing writes", "disk of c", "d is down", "e is down", "remove d", "remove e"} {
 		if !strings.Contains(verdict, want) {
 			t.Errorf("%q is missing:\n%s", want, verdict)
 		}

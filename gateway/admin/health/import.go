@@ -2,7 +2,8 @@ package health
 
 import "github.com/troupedb/troupe/gateway/stats"
 
-// importOf returns the import under way, as the node that runs it tells, or else any other; nil: there is none.
+// importOf returns the import in progress, preferring the report of the node that runs it. It returns nil if there is
+// none.
 func importOf(c *Cluster) (known *stats.Import) {
 	for i := range c.Nodes {
 		if m := c.Nodes[i].Vitals.Import; m != nil && (known == nil || m.Local) {
@@ -12,24 +13,24 @@ func importOf(c *Cluster) (known *stats.Import) {
 	return known
 }
 
-// importing says that clients cannot write, and offers the next step of the import.
+// checkImport reports that clients cannot write during an import, and offers the import's next step.
 func checkImport(c *Cluster) *Finding {
 	m := importOf(c)
 	if m == nil {
 		return nil
 	}
-	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster follows " + m.Source + ".", Detail: "Clients can read here, and write after the switch."}
+	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + m.Source + ".", Detail: "Clients can read now, and can write after the switch."}
 	switch {
 	case m.Problem != "":
-		return warning("import", "The cluster does not have what "+m.Source+" has.", "Clients cannot write here, and may read old values: "+m.Problem+".").
-			withAction("End the import", "TROUPE IMPORT STOP")
+		return warning("import", "The cluster is out of sync with "+m.Source+" has.", "Clients cannot write and may read stale values: "+m.Problem+".").
+			withAction("Stop the import", "TROUPE IMPORT STOP")
 	case !m.Following:
-		f.Summary, f.Detail = "The cluster imports from "+m.Source+".", "Clients can read here when all keys have come."
+		f.Summary, f.Detail = "The cluster is importing from "+m.Source+".", "Clients can read once the full sync has finished."
 	case m.Checking:
 		f.Detail = "All keys are being compared. " + f.Detail
 	case m.Equal:
-		f.Detail = "A check has found all keys equal. " + f.Detail
-		return f.withAction("Stop writes there, take them here", "TROUPE IMPORT SWITCH")
+		f.Detail = "The last check found no differences. " + f.Detail
+		return f.withAction("Switch writes to this cluster", "TROUPE IMPORT SWITCH")
 	default:
 		return f.withAction("Compare all keys", "TROUPE IMPORT CHECK")
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// TestImportOffersItsNextStep: what the node that runs the import says counts, and only equal keys lead to the switch.
+// The report of the node that runs the import takes precedence, and the switch is offered only after a check found no
+// differences.
 func TestImportOffersItsNextStep(t *testing.T) {
 	for _, c := range []struct {
 		known stats.Import

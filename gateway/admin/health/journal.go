@@ -10,43 +10,44 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Event is something that has happened to the cluster.
+// Event is something that happened in the cluster.
 type Event struct {
 	At      int64  `json:"at"`              // Unix milliseconds
-	Message string `json:"say"`             // a sentence without its full stop
-	Label   string `json:"short,omitempty"` // for a mark in a chart, "": it gets none
+	Message string `json:"say"`             // a sentence without the final period
+	Label   string `json:"short,omitempty"` // text for a chart marker, or "" for no marker
 	move    shardMove
 }
 
-// ForLoad tells whether shards have moved that nobody expected to: no node has come or gone, and nobody has asked for it.
+// IsLoadBalancing reports whether the event is an automatic move to even out data size or load, as opposed to one
+// caused by a membership change or an operator.
 func (e *Event) IsLoadBalancing() bool { return e.move.reason == "load" || e.move.reason == "busy" }
 
-// Limits of what a Journal keeps and tells.
+// Limits of a Journal.
 const (
 	maxEvents       = 500
 	maxLatestEvents = 12
-	// together is within how many milliseconds shards that take the same way are one event.
+	// coalesceMillis is the window within which moves with the same source, destination and reason are merged into one
+	// event.
 	coalesceMillis = 30_000
 )
 
-// Journal has the latest events, as they can be told from what the catalog says. Its methods may be called from any
-// goroutine.
+// Journal holds recent cluster events, which it derives from changes in the topology. It is safe for concurrent use.
 type Journal struct {
 	mu       sync.Mutex
 	previous *topology.Topology
-	events   []Event // the latest last
-	added    []Event // of the Look under way
+	events   []Event // oldest first
+	added    []Event // events added by the current call to Observe
 }
 
-// way is the way that shards have taken between nodes.
+// shardMove is a group of shards that moved between two nodes for the same reason.
 type shardMove struct {
 	from, to topology.MemberNumber
 	reason   string
 	shards   int
-	shard    int // one of them
+	shard    int // one of the shards
 }
 
-// Look returns what has happened since it was called before. now is in Unix milliseconds.
+// Observe records and returns the events since the previous call. now is in Unix milliseconds.
 func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -63,7 +64,7 @@ func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
 	}
 	for i := range before.Members {
 		if m := &before.Members[i]; d.Member(m.Number) == nil {
-			j.add(Event{At: now, Message: m.Name + " has left", Label: m.Name + " left"})
+			j.add(Event{At: now, Message: m.Name + " left the cluster", Label: m.Name + " left"})
 		}
 	}
 	for _, t := range d.Failovers {
@@ -78,12 +79,12 @@ func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
 	}
 	j.recordMoves(before, d, now)
 	if before.ReplicationFactor != d.ReplicationFactor {
-		j.add(Event{At: now, Message: fmt.Sprintf("Each key is to be on %d nodes", d.ReplicationFactor)})
+		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", d.ReplicationFactor)})
 	}
 	return j.added
 }
 
-// change says what has happened to a member, "" if nothing has.
+// describeChange describes what happened to a member, or returns "" if nothing did.
 func describeChange(before, now *topology.Member) string {
 	switch {
 	case before == nil:
@@ -93,22 +94,23 @@ func describeChange(before, now *topology.Member) string {
 	case before.State == now.State:
 		return ""
 	case now.State == topology.Down:
-		return "stopped answering"
+		return "went down"
 	case now.State == topology.Leaving:
-		return "hands its shards over"
+		return "started draining"
 	}
-	return "is back"
+	return "is back up"
 }
 
-// restarted tells whether a member has another process. A takeover changes the incarnation of one that stays down.
+// restarted reports whether a member has a new incarnation. It excludes members that are down, because a failover also
+// changes their incarnation.
 func restarted(before, now *topology.Member) bool {
 	return before.Incarnation != now.Incarnation && now.State != topology.Down
 }
 
 func describeFailover(d, before *topology.Topology, t *topology.Failover) string {
-	summary := fmt.Sprintf("%s took over %d shards of %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
+	summary := fmt.Sprintf("%s took over %d shards from %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
 	if t.UnresponsiveMillis > 0 {
-		summary += fmt.Sprintf(", which had been silent for %.1f s", float64(t.UnresponsiveMillis)/1000)
+		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(t.UnresponsiveMillis)/1000)
 	}
 	return summary
 }
@@ -120,7 +122,7 @@ func nameIn(d, before *topology.Topology, n topology.MemberNumber) string {
 	return fmt.Sprint("node ", n)
 }
 
-// moves notes shards that have moved from one living node to another.
+// recordMoves records the shards that moved between live nodes.
 func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 	var moves []shardMove
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
@@ -139,7 +141,8 @@ func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 		moves[at].shards++
 	}
 	for _, w := range moves {
-		for i := len(j.events) - 1; i >= 0 && now-j.events[i].At < coalesceMillis; i-- { // some of them have just come
+		// Merge with a recent event for the same move.
+		for i := len(j.events) - 1; i >= 0 && now-j.events[i].At < coalesceMillis; i-- {
 			if last := j.events[i].move; last.from == w.from && last.to == w.to && last.reason == w.reason {
 				w.shards += last.shards
 				j.events = slices.Delete(j.events, i, i+1)
@@ -160,7 +163,7 @@ func (j *Journal) add(e Event) {
 	j.events, j.added = append(j.events, e), append(j.added, e)
 }
 
-// Record adds an event that the catalog's topology does not show.
+// Record adds an event that cannot be derived from the topology.
 func (j *Journal) Record(e Event) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -168,13 +171,13 @@ func (j *Journal) Record(e Event) {
 	j.added = nil
 }
 
-// Latest returns the latest events, the latest first.
+// Latest returns the most recent events, newest first.
 func (j *Journal) Latest() []Event {
 	all := j.All()
 	return all[:min(len(all), maxLatestEvents)]
 }
 
-// All returns all events that are kept, the latest first.
+// All returns all retained events, newest first.
 func (j *Journal) All() []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -8,14 +8,15 @@ import (
 )
 
 const (
-	// hotPart is which part of all time one key may take, and hotBusy how many processors it must keep busy for anybody to care.
+	// A key is hot if it accounts for at least hotKeyFraction of all command time and keeps at least hotKeyMinCPU cores
+	// busy.
 	hotKeyFraction = 0.2
 	hotKeyMinCPU   = 0.1
-	// hotTimes is how many times the mean of all shards one may run.
+	// hotShardFactor is the multiple of the mean command rate above which a shard is hot.
 	hotShardFactor = 2
 )
 
-// Hot adds up what the nodes' clients ask for most.
+// HotKeys sums the hot keys of all nodes, most time-consuming first.
 func HotKeys(nodes []stats.Node) []stats.HotKey {
 	var keys []stats.HotKey
 	busy := 0.0
@@ -26,7 +27,7 @@ func HotKeys(nodes []stats.Node) []stats.HotKey {
 }
 
 func checkHotKey(c *Cluster) *Finding {
-	hot, cpu := HotKeys(c.Nodes), 0.0 // a key's time includes the way to its node, so the busiest node must show it too
+	hot, cpu := HotKeys(c.Nodes), 0.0 // a key's time includes forwarding, so confirm it against the busiest node's CPU
 	for i := range c.Nodes {
 		if last := c.Nodes[i].History.Last(); last != nil {
 			cpu = max(cpu, float64(last.Values[stats.CPU]))
@@ -36,8 +37,8 @@ func checkHotKey(c *Cluster) *Finding {
 		return nil
 	}
 	k := &hot[0]
-	f := warning("hot_key", fmt.Sprintf("One key takes %.0f %% of all time.", 100*k.Fraction),
-		fmt.Sprintf("%q is asked for %s times a second. One shard has it, so more nodes do not help: let clients keep it (CLIENT TRACKING), or spread it over several keys.",
+	f := warning("hot_key", fmt.Sprintf("One key accounts for %.0f%% of all command time.", 100*k.Fraction),
+		fmt.Sprintf("%q is accessed %s times per second. It lives on one shard, so adding nodes will not help. Use client-side caching (CLIENT TRACKING), or split it into several keys.",
 			k.Name, FormatCount(int64(k.Calls))))
 	f.Key = k.Name
 	return f
@@ -57,23 +58,23 @@ func checkHotShard(c *Cluster) *Finding {
 	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean || len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
 		return nil
 	}
-	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times its share of the commands.", busiest.Shard, float64(busiest.Rate)/mean),
-		"A shard uses one processor at most. Other busy shards move away from its node by themselves. If many keys have the same {tag}, give them different ones.")
+	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times the average number of commands.", busiest.Shard, float64(busiest.Rate)/mean),
+		"A shard can use at most one CPU core. Other busy shards are moved off its node automatically. If many keys share one {tag}, spread them across several tags.")
 }
 
 func checkStalledTasks(c *Cluster) *Finding {
 	if c.Stalled == "" {
 		return nil
 	}
-	return warning("stalled", "Some work has made no progress for a minute.",
-		c.Stalled+". It goes on by itself when it can. The log says what it waits for: often a node has no room left.")
+	return warning("stalled", "A background task has made no progress for a minute.",
+		c.Stalled+". It resumes automatically when it can. The log shows what it is waiting for; a common cause is a node that is out of memory.")
 }
 
 func checkVersions(c *Cluster) *Finding {
 	for i := range c.Nodes {
 		if c.Nodes[i].Version != c.Nodes[0].Version {
-			return warning("versions", "The nodes are of different versions.",
-				"That works while you upgrade them one after the other. New commands are there once all have them.")
+			return warning("versions", "The nodes are running different versions.",
+				"This is expected during a rolling upgrade. Finish the upgrade so that all nodes run the same version.")
 		}
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// dataLost reports the losses of data that no operator has acknowledged. Its level is Bad so that it alerts at once
-// and cannot be silenced.
+// checkDataLoss reports the data losses that no operator has acknowledged. The finding is Critical so that it alerts
+// immediately and cannot be silenced.
 func checkDataLoss(c *Cluster) *Finding {
 	losses := c.Status.Losses
 	if len(losses) == 0 {
@@ -26,16 +26,16 @@ func checkDataLoss(c *Cluster) *Finding {
 	return f.withAction("Acknowledge the loss", "TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
 }
 
-// DescribeLoss says what was lost, as a sentence without its full stop.
+// DescribeLoss describes a data loss, as a sentence without the final period.
 func DescribeLoss(loss session.LossStatus) string {
 	shards := Plural(strconv.Itoa(loss.Shards), "shard") + " of " + cmp.Or(loss.Node, "the cluster")
 	switch {
 	case loss.Kind == topology.LossStaleReplica.String():
 		return shards + " failed over to a stale replica, so the writes since it left the in-sync set are lost"
 	case loss.Kind == topology.LossPowerFailure.String():
-		return shards + " lost the writes that were not on disk yet when the power failed, if there were any"
+		return shards + " lost any writes that were not yet on disk when the power failed"
 	case loss.Keys > 0:
-		return fmt.Sprintf("%s restarted empty, which lost about %s", shards, Plural(FormatCount(loss.Keys), "key"))
+		return fmt.Sprintf("%s restarted empty, losing about %s", shards, Plural(FormatCount(loss.Keys), "key"))
 	}
-	return shards + " restarted empty, although no keys had been reported there"
+	return shards + " restarted empty; no keys had been reported there"
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// memory warns about a node that is running out of memory, and says what will happen when it does.
+// checkMemory warns about a node that is running out of memory, and says what will happen when it does.
 func checkMemory(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
 	used, limit, why := float64(p.last[stats.Memory]), float64(p.MemoryLimit), atMaxMemory(m.Policy)
@@ -23,9 +23,9 @@ func checkMemory(p *nodeStats) *Finding {
 	switch {
 	case limit == 0:
 	case used >= usageThreshold*limit:
-		return warning("memory", fmt.Sprintf("%s has used %.0f %% of its memory.", p.name, 100*used/limit), why)
+		return warning("memory", fmt.Sprintf("%s has used %.0f%% of its memory.", p.name, 100*used/limit), why)
 	case used+p.Vitals.Growth*memoryForecast.Seconds() > limit:
-		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
+		return warning("memory", fmt.Sprintf("At the current growth rate, %s will run out of memory in %s.", p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
 	}
 	return nil
 }
@@ -47,13 +47,13 @@ func withoutMaxMemory(m *stats.MemoryVitals) string {
 		cause = "maxmemory is not below the memory of its " + place
 	}
 	return "Because " + cause + ", it will neither evict keys nor refuse writes. The operating system will kill it when the " +
-		place + " runs out of memory. Set maxmemory to about 70 % of that memory, or add a node."
+		place + " runs out of memory. Set maxmemory to about 70% of that memory, or add a node."
 }
 
-// shardWarnUtilization is the fraction of a shard's capacity from which health warns.
+// shardWarnUtilization is the fraction of a shard's capacity at which a warning starts.
 const shardWarnUtilization = 0.75
 
-// shardCapacity reports a shard that is close to the most that a shard can hold, regardless of free memory.
+// checkShardCapacity reports a shard that is near its maximum size, which is independent of free memory.
 func checkShardCapacity(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
 	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an OOM error, "+
@@ -62,7 +62,7 @@ func checkShardCapacity(p *nodeStats) *Finding {
 	case m.ShardUtilization >= 1:
 		return &Finding{Name: "shard_full", Level: Critical, Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Detail: why}
 	case m.ShardUtilization >= shardWarnUtilization:
-		return warning("shard_full", fmt.Sprintf("Shard %d on %s is %.0f %% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
+		return warning("shard_full", fmt.Sprintf("Shard %d on %s is %.0f%% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
 	}
 	return nil
 }

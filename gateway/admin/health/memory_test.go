@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// A warning about memory must say what will really happen to the node.
+// A memory warning must say what will actually happen to the node.
 func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 	type vitals = stats.MemoryVitals
 	for _, tc := range []struct {
@@ -17,11 +17,11 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 	}{
 		{100, vitals{MaxMemory: 100, Policy: "noeviction", Container: 200}, "90 %", "it refuses writes"},
 		{100, vitals{MaxMemory: 100, Policy: "volatile-lru"}, "90 %", "evicts keys that have a TTL"},
-		{100, vitals{MaxMemory: 100, Policy: "allkeys-lru", Container: 200}, "All is well", ""},
+		{100, vitals{MaxMemory: 100, Policy: "allkeys-lru", Container: 200}, "The cluster is healthy", ""},
 		{200, vitals{Policy: "allkeys-lru", Container: 200, Resident: 190}, "95 %", "kill it when the container"},
 		{100, vitals{MaxMemory: 500, Policy: "allkeys-lru", Container: 100}, "90 %", "maxmemory is not below"},
 		{0, vitals{Policy: "noeviction", Resident: 850}, "85 %", "kill it when the machine"},
-		{0, vitals{FullestShard: 3, ShardUtilization: 0.74}, "All is well", ""},
+		{0, vitals{FullestShard: 3, ShardUtilization: 0.74}, "The cluster is healthy", ""},
 		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75 % full", "at most 14 GiB"},
 		{0, vitals{FullestShard: 3, ShardUtilization: 1}, "Shard 3 on b is full", "refuses writes"},
 	} {

@@ -9,26 +9,26 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// From where on somebody should look at a node.
+// Thresholds for the per-node warnings.
 const (
-	usageThreshold    = 0.8 // of its memory, its disk, its clients
+	usageThreshold    = 0.8 // fraction of memory, disk space or maxclients
 	memoryForecast    = 2 * time.Hour
-	slowFactor        = 3    // the usual 99th percentile
-	minSlowMillis     = 2    // milliseconds: nobody feels less
-	maxSyncMillis     = 100  // milliseconds
-	maxOutputBuffer   = 16e6 // bytes of one client's output
-	maxKeyBytes       = 64e6 // bytes
+	slowFactor        = 3 // multiple of the baseline p99
+	minSlowMillis     = 2 // lower latencies are never reported
+	maxSyncMillis     = 100
+	maxOutputBuffer   = 16e6 // bytes in one client's output buffer
+	maxKeyBytes       = 64e6
 	certExpiryWarning = 30 * 24 * time.Hour
 )
 
-// patient is one node that is judged.
+// nodeStats is the input to a per-node check.
 type nodeStats struct {
 	*stats.Node
 	name string
-	last stats.Values // of its last second
+	last stats.Values // the most recent second
 }
 
-// ofNodes makes a check that reports what look finds at any of the nodes.
+// perNode turns a per-node check into a cluster check that merges the findings for all nodes.
 func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
@@ -46,7 +46,7 @@ func warning(name, summary, detail string) *Finding {
 	return &Finding{Name: name, Level: Warn, Summary: summary, Detail: detail}
 }
 
-// cured adds the command that helps, and what its button says.
+// withAction sets the suggested command and its button label.
 func (f *Finding) withAction(label, action string) *Finding {
 	f.ActionLabel, f.Action = label, action
 	return f
@@ -58,7 +58,7 @@ func checkLatency(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("slow", p.name+" is slower than usual.",
-		fmt.Sprintf("For 30 s one command in a hundred has taken %.1f ms or longer. Up to %.2f ms is usual.", v.P99, v.Baseline.P99[1])).
+		fmt.Sprintf("Its p99 latency has been at least %.1f ms for 30 s. The usual value is at most %.2f ms.", v.P99, v.Baseline.P99[1])).
 		withAction("Show slow commands", "SLOWLOG GET")
 }
 
@@ -67,41 +67,41 @@ func checkClients(p *nodeStats) *Finding {
 	if limit == 0 || float64(connected) <= usageThreshold*float64(limit) {
 		return nil
 	}
-	return warning("clients", fmt.Sprintf("%s has %s of at most %s clients.", p.name, FormatCount(connected), FormatCount(limit)),
-		"More are refused. Look for a program that does not close its connections, or allow more.").
-		withAction("Allow twice as many", fmt.Sprint("CONFIG SET maxclients ", 2*limit))
+	return warning("clients", fmt.Sprintf("%s has %s client connections; the limit is %s.", p.name, FormatCount(connected), FormatCount(limit)),
+		"Connections beyond maxclients are refused. Look for an application that leaks connections, or raise the limit.").
+		withAction("Double maxclients", fmt.Sprint("CONFIG SET maxclients ", 2*limit))
 }
 
 func checkOutputBuffers(p *nodeStats) *Finding {
 	if p.Vitals.MaxOutputBuffer < maxOutputBuffer {
 		return nil
 	}
-	return warning("unread", fmt.Sprintf("A client of %s has not read %d MB.", p.name, p.Vitals.MaxOutputBuffer/1e6),
-		"That takes the node's memory. It is the client with the largest omem: let it read faster, or disconnect it.").withAction("Show clients", "CLIENT LIST")
+	return warning("unread", fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
+		"The output buffer uses the node's memory. Find the client with the largest omem, and make it read faster or disconnect it.").withAction("Show clients", "CLIENT LIST")
 }
 
 func checkDiskFull(p *nodeStats) *Finding {
 	if !p.Vitals.DiskFull {
 		return nil
 	}
-	return &Finding{Name: "disk_full", Level: Critical, Summary: p.name + " refuses writes: its disk takes no more.",
-		Detail: "Reads are answered. Make room on that disk, and writes go on by themselves."}
+	return &Finding{Name: "disk_full", Level: Critical, Summary: p.name + " is refusing writes, because it cannot write to its disk.",
+		Detail: "Reads still work. Free up space on that disk, and writes resume automatically."}
 }
 
 func checkMinReplicas(p *nodeStats) *Finding {
 	if !p.Vitals.TooFewReplicas {
 		return nil
 	}
-	return &Finding{Name: "few_copies", Level: Critical, Summary: "Writes are refused: some keys have fewer copies than min-replicas-to-write asks for.",
-		Detail: "Reads are answered. That setting does not count a key's owner, so it must be less than copies, and than the number of nodes that are up."}
+	return &Finding{Name: "few_copies", Level: Critical, Summary: "Writes are refused, because some shards have fewer in-sync replicas than min-replicas-to-write.",
+		Detail: "Reads still work. That setting does not count the primary, so it must be less than both replication-factor and the number of nodes that are up."}
 }
 
 func checkDiskUsage(p *nodeStats) *Finding {
 	if p.Vitals.DiskUsage <= usageThreshold || p.Vitals.DiskFull {
 		return nil
 	}
-	return warning("disk", fmt.Sprintf("The disk of %s is %.0f %% full.", p.name, 100*p.Vitals.DiskUsage),
-		"When it is full the node refuses writes. Make room there, or start another node, which takes a part of its keys.")
+	return warning("disk", fmt.Sprintf("The disk of %s is %.0f%% full.", p.name, 100*p.Vitals.DiskUsage),
+		"The node refuses writes when its disk is full. Free up space, or add a node to take over some of its keys.")
 }
 
 func checkSyncTime(p *nodeStats) *Finding {
@@ -109,19 +109,19 @@ func checkSyncTime(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.SyncMillis),
-		"With appendfsync always each write waits for that; otherwise a loss of power loses that much more. Look at what else uses the disk.")
+		"With appendfsync always, every write waits this long. With other policies, a power failure loses more writes. Check what else is using the disk.")
 }
 
 func checkLastSave(p *nodeStats) *Finding {
 	if !p.Vitals.SaveFailed {
 		return nil
 	}
-	return warning("save_failed", "The keys could not be saved.",
-		"The log says why. With save points and stop-writes-on-bgsave-error, writes are refused until a save succeeds.").withAction("Save again", "BGSAVE")
+	return warning("save_failed", "The last snapshot could not be saved.",
+		"See the log for the cause. If save points and stop-writes-on-bgsave-error are set, writes are refused until a save succeeds.").withAction("Retry the save", "BGSAVE")
 }
 
-// snapshotNotLoaded reports a snapshot file with data that the cluster does not have. Typically the cluster was started
-// on another node than the one that saved last.
+// checkUnloadedSnapshot reports a snapshot file with data that the cluster does not have. Typically the cluster was
+// bootstrapped on a different node from the one that saved last.
 func checkUnloadedSnapshot(p *nodeStats) *Finding {
 	file := p.Vitals.Unloaded
 	if file == nil {
@@ -144,7 +144,7 @@ func checkCertificate(p *nodeStats) *Finding {
 		when = "expires in " + FormatSeconds(left/1000)
 	}
 	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", p.name, when),
-		"Other nodes do not connect to a node whose certificate has expired. Replace the files of --tls-cert and --tls-key: no restart is needed.")
+		"Other nodes will not connect to a node whose certificate has expired. Replace the --tls-cert and --tls-key files. No restart is needed.")
 }
 
 func checkLargeKey(p *nodeStats) *Finding {
@@ -152,8 +152,8 @@ func checkLargeKey(p *nodeStats) *Finding {
 	if k.Bytes <= maxKeyBytes {
 		return nil
 	}
-	f := warning("big_key", fmt.Sprintf("One key takes %s MB.", FormatCount(k.Bytes/1e6)),
-		fmt.Sprintf("%q cannot be spread over nodes, and who reads all of it waits long. Split it over several keys.", k.Name))
+	f := warning("big_key", fmt.Sprintf("One key uses %s MB.", FormatCount(k.Bytes/1e6)),
+		fmt.Sprintf("%q cannot be spread across nodes, and reading all of it is slow. Split it into several keys.", k.Name))
 	f.Key = k.Name
 	return f
 }
@@ -162,5 +162,5 @@ func checkPanics(p *nodeStats) *Finding {
 	if p.Vitals.Panics == 0 {
 		return nil
 	}
-	return warning("defect", p.name+" has met a defect of Troupe, and goes on.", "A command was answered with an error. Please report it, with the node's log.")
+	return warning("defect", p.name+" recovered from a panic and is still running.", "A command failed because of a bug in Troupe. Please report it and include the node's log.")
 }

@@ -9,16 +9,18 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// cutAfter is after how many milliseconds without a way a node would be down if it had failed.
+// partitionMillis is how long a node must be unreachable to indicate a partition. A failed node would have been marked
+// down by then.
 const partitionMillis = 5000
 
-// cut is a way that is lost between two nodes which are both up.
+// partition is a loss of connectivity from one node to another while both are up.
 type partition struct {
 	from, to *session.NodeStatus
 	millis   int64
 }
 
-// cuts returns the ways that nodes tell to be lost. Without a quorum it is not known who is up.
+// partitions returns the partitions that the nodes report. It returns none without quorum, because it is then unknown
+// which nodes are up.
 func (c *Cluster) partitions() (all []partition) {
 	st := c.Status
 	for i := range c.Nodes {
@@ -36,12 +38,12 @@ func (c *Cluster) partitions() (all []partition) {
 	return all
 }
 
-// cutOff tells whether a node is silent only for the one that is asked.
+// partitionedFrom reports whether node n is up but unreachable from the node that produced the status.
 func (c *Cluster) partitionedFrom(n topology.MemberNumber) bool {
 	return slices.ContainsFunc(c.partitions(), func(w partition) bool { return w.from.Number == c.Status.Self && w.to.Number == n })
 }
 
-// wayCut are nodes that are up and do not reach each other.
+// checkPartitions reports nodes that are up but cannot reach each other.
 func checkPartitions(c *Cluster) *Finding {
 	all := c.partitions()
 	if len(all) == 0 {
@@ -51,18 +53,17 @@ func checkPartitions(c *Cluster) *Finding {
 	for i, w := range all {
 		switch back := slices.IndexFunc(all, func(o partition) bool { return o.from == w.to && o.to == w.from }); {
 		case back < 0:
-			pairs = append(pairs, fmt.Sprintf("%s has not reached %s for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
+			pairs = append(pairs, fmt.Sprintf("%s has been unable to reach %s for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
 		case back > i:
-			pairs = append(pairs, fmt.Sprintf("%s and %s have not reached each other for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
+			pairs = append(pairs, fmt.Sprintf("%s and %s have been unable to reach each other for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
 		}
 	}
-	summary := pairs[0] + ", though both are up."
+	summary := pairs[0] + ", although both are up."
 	if len(pairs) > 1 {
-		summary = "Nodes that are up do not reach each other: " + strings.Join(pairs, "; ") + "."
+		summary = "Network partition between nodes that are up: " + strings.Join(pairs, "; ") + "."
 	}
 	return &Finding{
 		Name: "way_cut", Level: Critical, Summary: summary,
-		Detail: "Clients of the one get CLUSTERDOWN for keys of the other, and all clients for keys of a transaction that was under way between them. " +
-			"Other nodes get the copies that one had of the other, and nobody takes over. Mend the network between them: look at routes and firewalls. Then all goes on by itself.",
+		Detail: "Clients of one node get CLUSTERDOWN for keys on the other, and all clients get it for keys in a transaction that was in progress between them. Their replicas of each other are rebuilt on other nodes, and there is no failover. Check the routes and firewalls. The cluster recovers automatically once the network does.",
 	}
 }

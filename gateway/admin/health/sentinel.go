@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Message is one that subscribers of a channel get.
+// Message is a pub/sub message.
 type Message struct{ Channel, Text string }
 
-// Sentinel returns what Redis Sentinel would publish between two states of the catalog, in its words. Each node is a
-// master under its own name.
+// SentinelEvents returns the messages that Redis Sentinel would publish for the change between two topologies. Each
+// node appears as a master under its own name.
 func SentinelEvents(before, d *topology.Topology) (all []Message) {
 	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
 		return nil

@@ -7,23 +7,24 @@ import (
 	"strings"
 )
 
-// panel is a chart of Grafana. In its query, {} stands for the nodes that are chosen and [] for the span of a rate.
+// panel is a Grafana chart. In its query, {} stands for the selected nodes and [] for the rate interval.
 type panel struct{ title, unit, legend, query string }
 
-// overview are the charts that the dashboard opens with. Below them it has one for each metric of the table.
+// overview lists the charts at the top of the dashboard. Below them is one chart for each metric in redisMetrics and
+// troupeMetrics.
 var overview = []panel{
 	{"Alerts", "none", "{{name}}", `max by (name) (troupe_alert{}) or on () label_replace(vector(0), "name", "none", "", "")`},
 	{"Nodes", "none", "{{state}}", `max by (state) (troupe_nodes{})`},
-	{"Nodes that have each key", "none", "at least", `min(troupe_replicas_in_sync{})`},
+	{"In-sync replicas, including the primary", "none", "minimum", `min(troupe_replicas_in_sync{})`},
 	{"Commands", "ops", "{{cmd}}", `topk(10, sum by (cmd) (rate(redis_commands_total{}[])))`},
-	{"Latency, 99th percentile", "s", "{{instance}}", `histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
+	{"Latency (p99)", "s", "{{instance}}", `histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
 	{"Memory in use", "percentunit", "{{instance}}", `redis_memory_used_bytes{} / redis_memory_max_bytes{}`},
 	{"Busiest shards", "ops", "shard {{shard}}", `topk(10, sum by (shard) (rate(troupe_shard_commands_total{}[])))`},
 	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
-	{"Shards on their way", "none", "from {{instance}}", `troupe_moves_running{}`},
+	{"Shard moves in progress", "none", "from {{instance}}", `troupe_moves_running{}`},
 }
 
-// panel returns the chart of a metric whose name has a prefix.
+// panel returns the chart for a metric, given the prefix of its name.
 func (m *metric) panel(prefix string) panel {
 	p := panel{m.help, "short", "{{instance}}", prefix + m.name + "{}"}
 	if strings.Contains(m.name, "_bytes") {
@@ -37,12 +38,12 @@ func (m *metric) panel(prefix string) panel {
 
 type object = map[string]any
 
-// The grid of a dashboard is 24 wide.
+// A Grafana dashboard is 24 columns wide.
 const panelsPerRow, panelWidth, panelHeight = 3, 8, 8
 
 var dataSource = object{"type": "prometheus", "uid": "${source}"}
 
-// at returns the panel as Grafana has it, at a place of the grid.
+// render returns the panel in Grafana's format, at a position in the grid.
 func (p *panel) render(position int) object {
 	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]", "[$__rate_interval]").Replace(p.query)
 	return object{
@@ -53,7 +54,7 @@ func (p *panel) render(position int) object {
 	}
 }
 
-// Dashboard writes a dashboard that Grafana imports, as JSON.
+// Dashboard writes a Grafana dashboard as JSON.
 func Dashboard(w io.Writer) error {
 	var panels, folded []object
 	for i := range overview {
@@ -70,7 +71,7 @@ func Dashboard(w io.Writer) error {
 	fold("troupe_", troupeMetrics)
 	fold("redis_", redisMetrics)
 	panels = append(panels, object{
-		"id": len(overview) + 1, "type": "row", "title": "All figures of INFO", "collapsed": true, "panels": folded,
+		"id": len(overview) + 1, "type": "row", "title": "All INFO metrics", "collapsed": true, "panels": folded,
 		"gridPos": object{"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1},
 	})
 	variable := func(label, among string, many bool) object {

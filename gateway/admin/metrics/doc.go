@@ -1,3 +1,4 @@
-// Package metrics tells Prometheus of one node, under the names of redis_exporter. All figures are those of INFO, so they
-// cannot differ from it. A node tells of its own part only: Prometheus adds up.
+// Package metrics exports one node's metrics to Prometheus, under the names that redis_exporter uses. Values that INFO
+// also reports are taken from INFO, so the two cannot disagree. Each node exports only its own share, and Prometheus
+// aggregates them.
 package metrics

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// failoverCounter counts failovers. The topology only lists the most recent ones, so the length of that list stops
-// growing. It is safe for concurrent use.
+// failoverCounter counts failovers. The topology lists only the most recent ones, so the length of that list cannot be
+// used. It is safe for concurrent use.
 type failoverCounter struct {
 	mu    sync.Mutex
 	epoch uint64 // of the topology that seen comes from
@@ -16,7 +16,7 @@ type failoverCounter struct {
 	total int
 }
 
-// observe returns how many different failovers d and the topologies of all earlier calls have listed.
+// observe returns the number of distinct failovers in d and in the topologies of all earlier calls.
 func (c *failoverCounter) observe(d *topology.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

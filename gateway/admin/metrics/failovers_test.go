@@ -13,7 +13,7 @@ func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
 		all = append(all, topology.Failover{Shards: i})
 		d := &topology.Topology{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
 		if first, again := counter.observe(d), counter.observe(d); first != i || again != i {
-			t.Fatalf("after %d failovers the counter is %d, and then %d", i, first, again)
+			t.Fatalf("after %d failovers, the counter returned %d and then %d", i, first, again)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// latencies are how long commands took: of all of them and of each, as histograms.
+// collectLatencies exports the command latency histograms, overall and per command.
 func (c *collector) collectLatencies(s sink) {
 	var count uint64
 	sum, buckets := 0.0, map[float64]uint64{}
@@ -18,13 +18,14 @@ func (c *collector) collectLatencies(s sink) {
 		}
 	}
 	s.out <- prometheus.MustNewConstHistogram(
-		prometheus.NewDesc("troupe_request_seconds", "How long commands took, from their begin to their reply", nil, nil), count, sum, buckets)
-	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "How many microseconds a command took", []string{"cmd"}, nil)
+		prometheus.NewDesc("troupe_request_seconds", "Command latency in seconds, from the start of execution to the reply", nil, nil), count, sum, buckets)
+	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "Latency of each command in microseconds", []string{"cmd"}, nil)
 	for _, call := range c.srv.Metrics.List(c.srv.Table) {
 		count, buckets = 0, map[float64]uint64{}
 		for i, n := range call.Latency {
 			count += n
-			if upper := uint64(session.BucketUpperBound(i)); upper&(upper-1) == 0 { // powers of two, as LATENCY HISTOGRAM has them
+			// Powers of two, as in LATENCY HISTOGRAM.
+			if upper := uint64(session.BucketUpperBound(i)); upper&(upper-1) == 0 {
 				buckets[float64(upper/1000)] = count
 			}
 		}

@@ -17,24 +17,25 @@ import (
 	"github.com/troupedb/troupe/gateway/version"
 )
 
-// Handler serves a node's metrics. alerts returns those that the node has raised.
+// Handler serves a node's metrics. alerts returns the alerts that the node is currently raising.
 func Handler(srv *session.Server, alerts func() []health.Finding) http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(&collector{srv: srv, alerts: alerts})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
-// collector makes metrics of what the node says when it is asked. Collect may run several times at once.
+// collector reads the node's metrics at each scrape. Collect may run concurrently.
 type collector struct {
 	srv       *session.Server
 	alerts    func() []health.Finding
 	failovers failoverCounter
 }
 
-// Describe implements prometheus.Collector: which metrics there are depends on what clients do.
+// Describe implements prometheus.Collector. It describes nothing, because the set of metrics depends on what clients
+// do.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
-// sink takes the metrics of one scrape.
+// sink receives the metrics of one scrape.
 type sink struct{ out chan<- prometheus.Metric }
 
 func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
@@ -74,13 +75,13 @@ func (c *collector) collect(s sink) {
 	c.collectCluster(s)
 	c.collectShards(s)
 	for _, f := range c.alerts() {
-		s.emit(gauge, "troupe_alert", "1: this node has raised an alert, and it has not ended", 1, "name", f.Name, "severity", severities[f.Level])
+		s.emit(gauge, "troupe_alert", "1 for each alert that this node is currently raising", 1, "name", f.Name, "severity", severities[f.Level])
 	}
-	s.emit(gauge, "redis_up", "1: the node answers", 1)
-	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "How long it took to ask the node", time.Since(began).Seconds())
+	s.emit(gauge, "redis_up", "1 if the node is responding", 1)
+	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "Duration of this scrape in seconds", time.Since(began).Seconds())
 }
 
-// number reads a field of INFO; ok is false if it is none.
+// parseNumber parses a numeric or status field of INFO. ok is false for any other text.
 func parseNumber(text string) (v float64, ok bool) {
 	switch text {
 	case "ok", "true":
@@ -92,25 +93,25 @@ func parseNumber(text string) (v float64, ok bool) {
 	return v, err == nil
 }
 
-// named are metrics that are made of more than one field, or not of INFO.
+// collectDerived exports the metrics that combine several INFO fields or do not come from INFO.
 func (c *collector) collectDerived(s sink, info map[string]string) {
 	srv := c.srv
-	s.emit(gauge, "redis_start_time_seconds", "When the node started", float64(srv.Started.Unix()))
-	s.emit(gauge, "redis_memory_max_bytes", "Memory that the node may use: maxmemory, or that of its container, or of its machine", float64(commands.MemoryLimit(srv)))
-	s.emit(gauge, "redis_total_system_memory_bytes", "Memory of the machine", numberOrZero(info["total_system_memory"]))
-	s.emit(gauge, "redis_config_maxclients", "How many clients there may be", numberOrZero(info["maxclients"]))
-	s.emit(gauge, "redis_config_maxmemory", "The setting maxmemory", numberOrZero(info["maxmemory"]))
-	s.emit(gauge, "redis_slowlog_length", "Entries of SLOWLOG", float64(srv.Metrics.SlowLog.Len()))
+	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(srv.Started.Unix()))
+	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or else the machine's memory", float64(commands.MemoryLimit(srv)))
+	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine", numberOrZero(info["total_system_memory"]))
+	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(info["maxclients"]))
+	s.emit(gauge, "redis_config_maxmemory", "The maxmemory setting", numberOrZero(info["maxmemory"]))
+	s.emit(gauge, "redis_slowlog_length", "Number of SLOWLOG entries", float64(srv.Metrics.SlowLog.Len()))
 	var last uint64
 	if l := srv.Metrics.SlowLog.Latest(1); len(l) > 0 {
 		last = l[0].ID
 	}
-	s.emit(gauge, "redis_slowlog_last_id", "Identity of the last entry of SLOWLOG", float64(last))
-	s.emit(gauge, "redis_instance_info", "What the node is", 1,
+	s.emit(gauge, "redis_slowlog_last_id", "ID of the latest SLOWLOG entry", float64(last))
+	s.emit(gauge, "redis_instance_info", "Information about the node, as labels", 1,
 		"role", info["role"], "redis_version", info["redis_version"], "redis_build_id", info["redis_build_id"], "redis_mode", info["redis_mode"],
 		"os", info["os"], "maxmemory_policy", info["maxmemory_policy"], "tcp_port", strconv.Itoa(srv.Ports.Plain.Number), "run_id", info["run_id"],
 		"process_id", info["process_id"], "master_replid", info["master_replid"])
-	s.emit(gauge, "troupe_build_info", "The version of Troupe", 1, "version", version.Number, "go_version", runtime.Version())
+	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version", runtime.Version())
 }
 
 func numberOrZero(text string) float64 {
@@ -122,7 +123,7 @@ func numberOrZero(text string) float64 {
 // error can be application data.
 var errorCodePattern = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
 
-// labelled makes metrics of the fields that there are for each database, command, error and copy.
+// collectLabelled exports the INFO fields that exist per database, command and error code.
 func collectLabelled(s sink, name, value string) {
 	values := map[string]float64{}
 	for part := range strings.SplitSeq(value, ",") {
@@ -130,24 +131,24 @@ func collectLabelled(s sink, name, value string) {
 		values[key], _ = parseNumber(v)
 	}
 	if cmd, ok := strings.CutPrefix(name, "cmdstat_"); ok {
-		s.emit(counter, "redis_commands_total", "Calls of a command", values["calls"], "cmd", cmd)
-		s.emit(counter, "redis_commands_duration_seconds_total", "Time that a command took", values["usec"]/1e6, "cmd", cmd)
-		s.emit(counter, "redis_commands_rejected_calls_total", "Calls that were refused before they ran", values["rejected_calls"], "cmd", cmd)
-		s.emit(counter, "redis_commands_failed_calls_total", "Calls that ended with an error", values["failed_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_total", "Number of calls of each command", values["calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_duration_seconds_total", "Total time spent in each command", values["usec"]/1e6, "cmd", cmd)
+		s.emit(counter, "redis_commands_rejected_calls_total", "Calls rejected before execution", values["rejected_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_failed_calls_total", "Calls that returned an error", values["failed_calls"], "cmd", cmd)
 		return
 	}
 	if err, ok := strings.CutPrefix(name, "errorstat_"); ok && errorCodePattern.MatchString(err) {
-		s.emit(counter, "redis_errors_total", "Errors by their first word", values["count"], "err", err)
+		s.emit(counter, "redis_errors_total", "Error replies by error code", values["count"], "err", err)
 		return
 	}
 	if _, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && strings.HasPrefix(name, "db") {
 		s.emit(gauge, "redis_db_keys", "Keys", values["keys"], "db", name)
-		s.emit(gauge, "redis_db_keys_expiring", "Keys that end at a time", values["expires"], "db", name)
-		s.emit(gauge, "redis_db_avg_ttl_seconds", "How long these have left on average", values["avg_ttl"]/1000, "db", name)
+		s.emit(gauge, "redis_db_keys_expiring", "Keys with a TTL", values["expires"], "db", name)
+		s.emit(gauge, "redis_db_avg_ttl_seconds", "Average remaining TTL of the keys that have one", values["avg_ttl"]/1000, "db", name)
 	}
 }
 
-// cluster tells of the whole, as far as the node knows without asking.
+// collectCluster exports the cluster state from this node's topology, without contacting other nodes.
 func (c *collector) collectCluster(s sink) {
 	d := c.srv.Env.Topology.Load()
 	states, slots, down := map[topology.State]int{}, 0, 0
@@ -165,32 +166,32 @@ func (c *collector) collectCluster(s sink) {
 	if down > 0 || c.srv.Fenced() {
 		ok = 0
 	}
-	s.emit(gauge, "redis_cluster_state", "1: all slots are served, and this node is in touch with most others", ok)
-	s.emit(gauge, "redis_cluster_slots_assigned", "Slots that a node has", float64(slots))
-	s.emit(gauge, "redis_cluster_slots_ok", "Slots that are served", float64(slots-down))
-	s.emit(gauge, "redis_cluster_slots_pfail", "Always 0: the cluster does not guess", 0)
-	s.emit(gauge, "redis_cluster_slots_fail", "Slots whose node is down", float64(down))
+	s.emit(gauge, "redis_cluster_state", "1 if all slots are available and this node has quorum", ok)
+	s.emit(gauge, "redis_cluster_slots_assigned", "Slots assigned to a node", float64(slots))
+	s.emit(gauge, "redis_cluster_slots_ok", "Slots that are available", float64(slots-down))
+	s.emit(gauge, "redis_cluster_slots_pfail", "Always 0, because Troupe has no PFAIL state", 0)
+	s.emit(gauge, "redis_cluster_slots_fail", "Slots whose primary is down", float64(down))
 	s.emit(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(d.Members), 1)))
 	s.emit(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[topology.Up], 1)))
 	for _, state := range []topology.State{topology.Up, topology.Leaving, topology.Down} {
-		s.emit(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
+		s.emit(gauge, "troupe_nodes", "Number of nodes in each state", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0
 	if c.srv.Stall().Description != "" {
 		stalled = 1
 	}
-	s.emit(gauge, "troupe_stalled", "1: an event loop or shard of this node makes no progress", stalled)
+	s.emit(gauge, "troupe_stalled", "1 if an event loop or shard on this node is making no progress", stalled)
 	leads := 0.0
 	if d.Leader == d.Self {
 		leads = 1
 	}
-	s.emit(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
-	s.emit(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
-	s.emit(gauge, "troupe_unacknowledged_data_losses", "Losses of data that no operator has acknowledged", float64(len(d.Losses)))
+	s.emit(gauge, "troupe_catalog_leader", "1 if this node is the catalog leader", leads)
+	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(d.Epoch))
+	s.emit(gauge, "troupe_unacknowledged_data_losses", "Data losses that no operator has acknowledged", float64(len(d.Losses)))
 	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen", float64(c.failovers.observe(d)))
 }
 
-// shards tells of those that this node serves.
+// collectShards exports the metrics of the shards that this node serves.
 func (c *collector) collectShards(s sink) {
 	d, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
@@ -199,10 +200,10 @@ func (c *collector) collectShards(s sink) {
 				moving++
 			}
 			shard := strconv.Itoa(i)
-			s.emit(gauge, "troupe_shard_keys", "Keys of a shard that this node serves", float64(h.Engine.Keys.Load()), "shard", shard)
-			s.emit(gauge, "troupe_shard_memory_bytes", "Its memory", float64(h.Engine.Resident.Load()), "shard", shard)
-			s.emit(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.CommandCount.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_keys", "Number of keys in the shard", float64(h.Engine.Keys.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_memory_bytes", "Memory used by the shard", float64(h.Engine.Resident.Load()), "shard", shard)
+			s.emit(counter, "troupe_shard_commands_total", "Commands executed by the shard", float64(h.Engine.CommandCount.Load()), "shard", shard)
 		}
 	}
-	s.emit(gauge, "troupe_moves_running", "Shards on their way from this node to another", moving)
+	s.emit(gauge, "troupe_moves_running", "Shards currently moving from this node to another", moving)
 }

@@ -7,22 +7,23 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
-// severities are the levels of findings as Alertmanager's routes usually name them.
+// severities maps finding levels to the severity labels that Alertmanager routes conventionally use.
 var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
-// rules are few, as the cluster judges itself: the first hands on all of its alerts. The others are for when it cannot.
+// rules lists the alerting rules. Few are needed, because the cluster evaluates its own health and the first rule
+// forwards all its alerts. The others cover the cases in which it cannot.
 var rules = []struct{ name, query, lasting, severity, summary, cure string }{
 	{"TroupeAlert", `max by (job, name, severity) (troupe_alert) == 1`, "0s", "{{ $labels.severity }}",
-		"Troupe has raised the alert {{ $labels.name }}.", "`troupe cluster status --host HOST --port PORT` and the page of any node say what it costs, and what helps."},
+		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or open the console of any node to see the impact and the suggested action."},
 	{"TroupeNodeDown", `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`, "1m", "warning",
-		"{{ $labels.instance }} does not answer Prometheus.", "Start it again. `troupe cluster status --host HOST --port PORT` at another node says whether its keys are served."},
+		"Prometheus cannot scrape {{ $labels.instance }}.", "Restart the node. Run `troupe cluster status --host HOST --port PORT` against another node to see whether its keys are available."},
 	{"TroupeClusterDown", `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`, "1m", "critical",
-		"No node of {{ $labels.job }} answers Prometheus.", "Start the nodes again, in any order."},
+		"Prometheus cannot scrape any node of {{ $labels.job }}.", "Restart the nodes, in any order."},
 	{"TroupeKeysUnavailable", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
-		"{{ $labels.instance }} cannot answer for all keys.", "Start again the nodes that `troupe cluster status --host HOST --port PORT` names."},
+		"{{ $labels.instance }} cannot serve some keys.", "Restart the nodes that `troupe cluster status --host HOST --port PORT` reports as down."},
 }
 
-// Rules writes a file of alerting rules for Prometheus, as YAML.
+// Rules writes a Prometheus rule file as YAML.
 func Rules(w io.Writer) error {
 	text := "groups:\n- name: troupe\n  rules:\n"
 	for _, r := range rules {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are the commands that replicas send.
+// Commands lists the commands that downstream servers send.
 var Commands = []session.Command{
 	{Spec: &psyncSpec, Run: psync},
 	{Spec: &replconfSpec, Run: replconf},
@@ -26,7 +26,7 @@ var syncSpec = command.Spec{
 	Number:  593,
 	Group:   command.GroupServer,
 	Since:   "1.0.0",
-	Summary: "Sends all keys of the cluster as an RDB file, and then each change",
+	Summary: "Sends an RDB snapshot of the whole cluster, followed by a stream of changes",
 	Arity:   1,
 	Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
 	Route:   command.RouteLocal,
@@ -37,7 +37,7 @@ var psyncSpec = command.Spec{
 	Number:  594,
 	Group:   command.GroupServer,
 	Since:   "2.8.0",
-	Summary: "SYNC that can go on where a broken link has ended",
+	Summary: "Like SYNC, but can resume an interrupted replication stream",
 	Arity:   -3,
 	Flags:   syncSpec.Flags,
 	Route:   command.RouteLocal,
@@ -52,7 +52,7 @@ var replconfSpec = command.Spec{
 	Number:     595,
 	Group:      command.GroupServer,
 	Since:      "3.0.0",
-	Summary:    "What a replica says of itself, and how far it is",
+	Summary:    "Configures a replication connection and acknowledges its offset",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
@@ -60,17 +60,17 @@ var replconfSpec = command.Spec{
 	SysCmd:     true,
 }
 
-// noStream is the replication ID of a replica that has followed no stream yet.
+// noStream is the replication ID sent by a downstream server that has never synced.
 const noStream = "?"
 
 const (
-	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported: `troupe import switch` makes the cluster the master"
+	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported; use `troupe import switch` to make the cluster the master"
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
 )
 
 func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
 
-// psync is PSYNC and SYNC. The connection gets no replies from then on.
+// psync implements PSYNC and SYNC. The connection receives no further replies.
 func psync(s *session.Session, r *session.LocalCall) {
 	id, next, ok, acks := noStream, int64(0), true, len(r.Args) > 1
 	if acks {
@@ -109,10 +109,10 @@ func replconf(s *session.Session, r *session.LocalCall) {
 	link := s.LinkCopy()
 	for pair := range slices.Chunk(r.Args[1:], 2) {
 		switch {
-		case engine.IsKeyword(pair[0], "ACK"): // has no reply
+		case engine.IsKeyword(pair[0], "ACK"): // ACK has no reply
 			exporterOf(s).acknowledge(s, pair[1])
 			return
-		case engine.IsKeyword(pair[0], "GETACK"): // neither
+		case engine.IsKeyword(pair[0], "GETACK"): // GETACK has no reply
 			return
 		}
 		if why := configure(&link, pair[0], pair[1]); why != "" {
@@ -124,10 +124,10 @@ func replconf(s *session.Session, r *session.LocalCall) {
 	r.Out.OK()
 }
 
-// maxHost is how many bytes the address that a replica announces may have.
+// maxHost is the maximum length in bytes of the address that a downstream server announces.
 const maxHost = 255
 
-// configure sets an option of REPLCONF, or returns why not.
+// configure applies one REPLCONF option. It returns an error reply if the option is invalid.
 func configure(link *session.ReplicationLink, option, value []byte) reply.Error {
 	switch name := strings.ToLower(string(option)); name {
 	case "capa":

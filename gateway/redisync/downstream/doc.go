@@ -1,7 +1,7 @@
-// Package export lets a redis-server be a replica of the whole cluster: it answers SYNC, PSYNC and REPLCONF.
+// Package downstream lets a redis-server replicate the whole cluster. It implements SYNC, PSYNC and REPLCONF.
 //
-// The node that a replica connects to takes a snapshot of all shards (package snapshot), and from the moment of that
-// snapshot on merges the feeds of all nodes into the replica's stream (stream.go). Each
-// replica has a snapshot and a stream of its own. If a stream cannot go on, as a shard has moved or a node does not answer, the
-// replica's connection is closed and its next PSYNC gets a full resynchronization.
+// The node that a downstream server connects to takes a snapshot of all shards (package snapshot). From the snapshot's
+// cut onward, it merges the change feeds of all nodes into one replication stream. Each connected server is a follower
+// with its own snapshot and stream. If a stream cannot continue, because a shard has moved or a node is unresponsive,
+// the connection is closed and the next PSYNC gets a full resync.
 package downstream

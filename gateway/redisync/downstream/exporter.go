@@ -18,17 +18,17 @@ type Exporter struct {
 	srv       *session.Server
 	log       *slog.Logger
 	snapshots *snapshot.Service
-	ctx       context.Context // ends with the node
+	ctx       context.Context // cancelled when the node stops
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
 
 	mu        sync.Mutex
 	streams   map[string]*stream   // by replication ID
-	followers map[uint64]*follower // by the IDs of their sessions
+	followers map[uint64]*follower // by session ID
 	counts    session.SyncCounts
 }
 
-// New returns the Exporter of a server. Stop must follow.
+// New returns the Exporter for a server. The caller must call Stop.
 func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
 	x := &Exporter{
 		srv: srv, log: log, snapshots: snapshots,
@@ -39,7 +39,7 @@ func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Ex
 	return x
 }
 
-// Stop ends all snapshots and streams. The shards must still run.
+// Stop cancels all snapshots and streams, and waits for them. The shards must still be running.
 func (x *Exporter) Stop() {
 	x.mu.Lock()
 	x.cancel()
@@ -47,7 +47,7 @@ func (x *Exporter) Stop() {
 	x.running.Wait()
 }
 
-// spawn runs f on a goroutine that Stop waits for, unless the node ends.
+// spawn runs f on a goroutine that Stop waits for. It reports false, without running f, if the Exporter has stopped.
 func (x *Exporter) spawn(f func()) (ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -57,7 +57,7 @@ func (x *Exporter) spawn(f func()) (ok bool) {
 	return ok
 }
 
-// attached returns the replicas that follow a stream, the oldest first.
+// streamingFollowers returns the followers that have a stream, oldest first.
 func (x *Exporter) streamingFollowers() (all []*follower) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -20,38 +20,39 @@ import (
 )
 
 const (
-	// sendChunk is how many bytes are given to a connection at a time, and how many it may have unsent then. Together they stay
-	// below netloop.SoftOutput, so that the replica's acknowledgements are read.
+	// sendChunk is the number of bytes handed to a connection at a time, and also the most that may still be unsent at
+	// that point. The sum stays below eventloop.SoftOutputLimit, so that the follower's acknowledgements are still
+	// read.
 	sendChunk = 256 << 10
-	// fullSocket is the pause while it has more.
+	// drainPollInterval is how often a connection with too much unsent output is checked.
 	drainPollInterval = time.Millisecond
-	// keepAlive is how often a replica hears a newline while its snapshot is made.
+	// keepAliveInterval is how often a follower is sent a newline while its snapshot is being taken.
 	keepAliveInterval = time.Second
 )
 
-// The states of a replica, as INFO names them.
+// Follower states, as named in INFO.
 const (
 	stateWaiting = "wait_bgsave"
 	stateSending = "send_bulk"
 	stateOnline  = "online"
 )
 
-var errTimeout = errors.New("the replica was silent for longer than repl-timeout")
+var errTimeout = errors.New("downstream server was unresponsive for longer than repl-timeout")
 
-// replica is a connection that has said SYNC or PSYNC.
+// follower is the connection of a downstream server that has sent SYNC or PSYNC.
 type follower struct {
 	x       *Exporter
 	session *session.Session
 	link    session.ReplicationLink
-	stream  *stream // nil: it wants the snapshot only
-	acks    bool    // it has said PSYNC, so it acknowledges, and may come back
+	stream  *stream // nil if it only wants the snapshot
+	acks    bool    // it used PSYNC, so it acknowledges offsets and may resume
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	state   atomic.Value // a string
-	lastAck atomic.Int64 // when it has acknowledged last, or its state has changed, Unix milliseconds
+	state   atomic.Value // holds a string
+	lastAck atomic.Int64 // time of the last acknowledgement or state change, in Unix milliseconds
 }
 
-// admit makes a session a replica's. It resumes the stream with this ID at an offset, if that is possible.
+// register turns a session into a follower. If possible, it resumes the stream with the given ID at the given offset.
 func (x *Exporter) register(s *session.Session, acks bool, id string, offset int64) (r *follower, resumes bool) {
 	r = &follower{x: x, session: s, link: s.LinkCopy(), acks: acks}
 	r.setState(stateWaiting)
@@ -85,7 +86,8 @@ func (r *follower) setState(state string) {
 	r.lastAck.Store(time.Now().UnixMilli())
 }
 
-// serve sends the replica a snapshot, unless it resumes at an offset, and then its stream. It closes the connection in the end.
+// serve sends the follower a snapshot, unless it is resuming, and then its stream. It closes the connection before it
+// returns.
 func (r *follower) serve(resumes bool, offset int64) {
 	var err error
 	if !resumes {
@@ -94,7 +96,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 	if st := r.stream; st != nil {
 		mayResume := err == nil && r.acks
 		if err == nil {
-			r.x.log.Info("a replica follows the cluster", "replica", r.session.Conn.Remote, "resumed", resumes)
+			r.x.log.Info("downstream server online", "replica", r.session.Conn.Remote, "resumed", resumes)
 			err = r.follow(offset)
 		}
 		if st.detach(r); !mayResume {
@@ -102,7 +104,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 		}
 	}
 	if err != nil && !errors.Is(err, errDisconnected) && r.x.ctx.Err() == nil {
-		r.x.log.Warn("the link to a replica ends; it will synchronize again", "replica", r.session.Conn.Remote, "why", err)
+		r.x.log.Warn("downstream link closed; the server will resync", "replica", r.session.Conn.Remote, "why", err)
 	}
 	r.cancel(err)
 	r.session.Kill()
@@ -111,7 +113,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 	delete(r.x.followers, r.session.ID)
 }
 
-// sendSnapshot sends an RDB file. Its length comes first, so it is written to the disk before.
+// sendSnapshot sends an RDB file. The protocol sends the length first, so the file is written to disk beforehand.
 func (r *follower) sendSnapshot() error {
 	var file *os.File
 	done := make(chan error)
@@ -125,7 +127,7 @@ func (r *follower) sendSnapshot() error {
 	err := r.waitWithKeepAlive(done)
 	defer file.Close()
 	if err != nil {
-		_, _ = fmt.Fprintf(r, "-ERR no snapshot could be made: %v\r\n", err) // the connection ends in any case
+		_, _ = fmt.Fprintf(r, "-ERR cannot take a snapshot: %v\r\n", err) // the connection is about to be closed anyway
 		return err
 	}
 	size, err := file.Seek(0, io.SeekCurrent)
@@ -140,7 +142,7 @@ func (r *follower) sendSnapshot() error {
 	return r.drain(0)
 }
 
-// await keeps the connection alive until there is a result.
+// waitWithKeepAlive waits for the result while keeping the connection alive.
 func (r *follower) waitWithKeepAlive(result <-chan error) error {
 	for {
 		select {
@@ -154,7 +156,8 @@ func (r *follower) waitWithKeepAlive(result <-chan error) error {
 	}
 }
 
-// writeSnapshot takes a snapshot and writes it to file. If the replica wants the changes after it, it starts the stream.
+// writeSnapshot takes a snapshot and writes it to file. If the follower also wants the later changes, it starts the
+// stream.
 func (r *follower) writeSnapshot(file io.Writer) (err error) {
 	var snap *snapshot.Snapshot
 	var from *snapshot.Sources
@@ -177,7 +180,7 @@ func (r *follower) writeSnapshot(file io.Writer) (err error) {
 	return err
 }
 
-// run fills a stream until it ends. Meanwhile PSYNC finds it.
+// runStream fills a stream until it ends, and makes it available to PSYNC during that time.
 func (x *Exporter) runStream(s *stream, from *snapshot.Sources, functions uint64) {
 	x.mu.Lock()
 	x.streams[s.id] = s
@@ -189,7 +192,7 @@ func (x *Exporter) runStream(s *stream, from *snapshot.Sources, functions uint64
 	delete(x.streams, s.id)
 }
 
-// follow sends the stream from an offset on.
+// follow sends the stream, starting at offset.
 func (r *follower) follow(offset int64) error {
 	r.setState(stateOnline)
 	for {
@@ -206,20 +209,21 @@ func (r *follower) follow(offset int64) error {
 			return errTimeout
 		}
 		select {
-		case <-grown: // with the next PING at the latest
+		case <-grown: // at the latest with the next PING
 		case <-r.ctx.Done():
 			return context.Cause(r.ctx)
 		}
 	}
 }
 
-// silent tells whether nothing has come from the replica for repl-timeout. It sends newlines while it loads its snapshot.
+// timedOut reports whether nothing has been received from the follower for repl-timeout. A follower sends newlines
+// while it loads its snapshot.
 func (r *follower) timedOut() bool {
 	last := max(r.session.Info().LastActive, r.lastAck.Load())
 	return time.Since(time.UnixMilli(last)) > r.x.srv.Limits.Load().Timeout
 }
 
-// Write implements io.Writer. It waits while the connection has much unsent.
+// Write implements io.Writer. It blocks while the connection has more than sendChunk bytes unsent.
 func (r *follower) Write(b []byte) (n int, err error) {
 	c := r.session.Conn
 	for chunk := range slices.Chunk(b, sendChunk) {
@@ -244,7 +248,7 @@ func (r *follower) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// drain waits until the connection has at most so many bytes unsent.
+// drain waits until the connection has at most limit bytes unsent.
 func (r *follower) drain(limit int64) error {
 	for began := time.Now(); r.session.Conn.Unsent() > limit && r.ctx.Err() == nil; time.Sleep(drainPollInterval) {
 		if time.Since(began) > r.x.srv.Limits.Load().Timeout && r.timedOut() {

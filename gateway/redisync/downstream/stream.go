@@ -16,37 +16,39 @@ import (
 )
 
 const (
-	// busyRound and idleRound are the shortest and the longest pause between two rounds of feeds.
+	// minPollInterval and maxPollInterval bound the pause between two rounds of reading the feeds.
 	minPollInterval = 2 * time.Millisecond
 	maxPollInterval = 16 * time.Millisecond
-	// maxBacklog bounds a stream's memory in bytes, where client-output-buffer-limit has no hard limit for replicas.
+	// maxBacklog limits a stream's memory in bytes if client-output-buffer-limit sets no hard limit for the replica
+	// class.
 	maxBacklog = 4 << 30
-	// maxLinger is how long a stream goes on at most for a replica that may come back. Writes cost more meanwhile.
+	// maxLinger is the longest that a stream is kept for a disconnected follower. It is short because writes cost more
+	// while a stream exists.
 	maxLinger = time.Minute
 )
 
 var (
-	errBacklog      = errors.New("the replica is further behind than client-output-buffer-limit allows")
-	errDisconnected = errors.New("the replica has gone")
+	errBacklog      = errors.New("downstream server is further behind than client-output-buffer-limit allows")
+	errDisconnected = errors.New("downstream server disconnected")
 )
 
-// stream is the replication stream of one replica. It keeps all that the replica has not acknowledged, so a broken connection can
-// go on. Offsets count bytes from the snapshot on.
+// stream is the replication stream of one follower. It retains everything that has not been acknowledged, so that the
+// follower can resume after a disconnect. Offsets count bytes from the snapshot.
 type stream struct {
 	id     string
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	rounds atomic.Uint64 // that have begun
+	rounds atomic.Uint64 // rounds started
 
 	mu             sync.Mutex
 	backlog        []byte
-	acked          int64         // the offset at which backlog begins
-	grown          chan struct{} // is closed when backlog grows
-	ackWantedRound uint64        // an acknowledgement is wanted for all up to this round
-	pendingAcks    []roundEnd    // requests for one that are in the stream
-	ackedRound     uint64        // the replica has acknowledged all up to this round
-	reader         *follower     // the last one that was attached; nil: it has gone
-	detachedAt     time.Time     // when it did
+	acked          int64         // the offset at which backlog starts
+	grown          chan struct{} // closed when backlog grows
+	ackWantedRound uint64        // an acknowledgement is wanted for everything up to this round
+	pendingAcks    []roundEnd    // GETACK requests in the stream that are still unanswered
+	ackedRound     uint64        // everything up to this round has been acknowledged
+	reader         *follower     // the attached follower, or nil if it has disconnected
+	detachedAt     time.Time     // when reader became nil
 }
 
 type roundEnd struct {
@@ -54,7 +56,7 @@ type roundEnd struct {
 	offset int64
 }
 
-// pump fills the stream until it ends. functions is the version of the libraries that the snapshot has.
+// pump fills the stream until it ends. functions is the version of the function libraries in the snapshot.
 func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uint64) error {
 	merger := feed.NewMerger(from.Nodes(), len(srv.Env.Shards))
 	for pause, pinged := minPollInterval, time.Now(); ; time.Sleep(pause) {
@@ -84,7 +86,7 @@ func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uin
 	}
 }
 
-// add appends to the stream, which has all commits up to a round then.
+// add appends to the stream, which then contains all commits up to the given round.
 func (s *stream) add(more []byte, round uint64, l *session.Limits) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,8 +111,8 @@ func (s *stream) add(more []byte, round uint64, l *session.Limits) error {
 	return nil
 }
 
-// from returns the stream from an offset on, and a channel that is closed when there is more. ok is false if it does not have
-// that offset.
+// readFrom returns the stream from offset onward, and a channel that is closed when more data arrives. ok is false if
+// the offset is not available.
 func (s *stream) readFrom(offset int64) (b []byte, grown <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +122,7 @@ func (s *stream) readFrom(offset int64) (b []byte, grown <-chan struct{}, ok boo
 	return s.backlog[offset-s.acked:], s.grown, true
 }
 
-// acknowledge forgets the stream up to an offset. With confirmed the replica itself has said that it has it.
+// acknowledge discards the stream up to offset. confirmed is set if the follower itself acknowledged that offset.
 func (s *stream) acknowledge(offset int64, confirmed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +137,8 @@ func (s *stream) acknowledge(offset int64, confirmed bool) {
 	}
 }
 
-// askForAck asks the replica to acknowledge all that the nodes' feeds have now. The result tells whether it has.
+// requestAck asks the follower to acknowledge everything that is currently in the nodes' feeds. The returned function
+// reports whether it has done so.
 func (s *stream) requestAck() (acked func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +151,8 @@ func (s *stream) requestAck() (acked func() bool) {
 	}
 }
 
-// attach makes r the stream's reader, in place of a connection that may not have noticed its end.
+// attach makes r the stream's reader. It cancels the previous reader, whose connection may be dead without having
+// noticed.
 func (s *stream) attach(r *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,18 +20,19 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// applier has a session of this node carry out commands of a master. It keeps the selected database while links come and go.
+// applier executes an upstream master's commands through a local session. The selected database persists across
+// reconnects.
 type applier struct {
 	job           *job
 	conn          net.Conn
 	replies       *bufio.Reader
 	stopAutoClose func() bool
-	// missingDB is the database that the source has selected if Troupe does not have it, and otherwise 0.
+	// missingDB is the database that the source has selected if Troupe does not have it, and 0 otherwise.
 	missingDB int64
 }
 
-// newApplier opens a session, which CLIENT LIST shows with this address. Commands that were sent run to their end when the job
-// stops, so that none comes after a client's write.
+// newApplier opens a session, which CLIENT LIST shows with the given address. Commands already sent run to completion
+// when the job stops, so that none is applied after a client's write.
 func newApplier(j *job, addr string) (*applier, error) {
 	c, err := j.Connect(j.Server.UpstreamOpener(addr))
 	if err != nil {
@@ -46,7 +47,7 @@ func (a *applier) close() {
 	a.conn.Close()
 }
 
-// do carries out one command.
+// do executes one command.
 func (a *applier) do(name string, args ...[]byte) error {
 	return a.run(feed.AppendCommand(nil, name, args...), 1, false)
 }
@@ -61,8 +62,9 @@ func (a *applier) selectDB(db int64) error {
 	return a.do("SELECT", num.AppendInt(nil, db))
 }
 
-// apply carries out a part of a batch. If that has transactions it is one as a whole: a session runs one transaction at a time,
-// and each takes round trips between nodes, so many small ones could not keep up with a master.
+// apply executes part of a batch. If the part contains transactions, all of it runs as one transaction. A session runs
+// one transaction at a time and each needs round trips between nodes, so many small ones could not keep up with a
+// master.
 func (a *applier) apply(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
@@ -78,7 +80,7 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 		if strings.Contains(string(why), "DB index is out of range") { // MOVE, COPY or SWAPDB
 			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
-		return fatalError{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
+		return fatalError{fmt.Errorf("%w; it may use an option that is newer than Redis 7.0: %s", err, a.advice())}
 	}
 	return err
 }
@@ -90,21 +92,21 @@ func isGenericError(why reply.Error) bool {
 
 const execAbortPrefix = "EXECABORT Transaction discarded because of: "
 
-// advice tells the user what to do about a command that Troupe cannot execute.
+// advice returns what the user can do about a command that Troupe cannot execute.
 func (a *applier) advice() string {
 	if a.job.upload != nil {
-		return "run BGREWRITEAOF at the source and import the rewritten AOF, or import its RDB file instead"
+		return "run BGREWRITEAOF on the source and import the rewritten AOF, or import its RDB file instead"
 	}
 	return "change the source's clients to use only the commands and options of Redis 7.0, and import again"
 }
 
-// run carries out n commands, perhaps as a transaction, and returns the first error.
+// run executes n commands, optionally as a transaction, and returns the first error.
 func (a *applier) run(commands []byte, n int, transaction bool) error {
 	text := net.Buffers{commands}
 	if transaction {
 		text = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
 	}
-	var writing sync.WaitGroup // a session does not read while its replies are not read
+	var writing sync.WaitGroup // write concurrently, because a session stops reading while its replies are unread
 	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
 	defer writing.Wait()
 	each := func(i int) string { return describeCommand(commands, i) }
@@ -116,26 +118,26 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	if head, _ := a.replies.Peek(1); string(head) != "*" {
 		return cmp.Or(queued, a.readReplies(1, all))
 	}
-	_, _ = readLine(a.replies) // if it fails, so does the next read
+	_, _ = readLine(a.replies) // if this fails, so does the next read
 	return a.readReplies(n, each)
 }
 
-// read reads n replies, and returns the first error. what names the command of a reply.
+// readReplies reads n replies and returns the first error. what describes the command for a reply.
 func (a *applier) readReplies(n int, what func(i int) string) (first error) {
 	for i := range n {
 		switch err := readReply(a.replies, nil); {
 		case err == nil:
 		case !isErrorReply(err):
 			a.conn.Close()
-			return cmp.Or(first, fmt.Errorf("the session for the source's commands has ended: %w", err))
+			return cmp.Or(first, fmt.Errorf("the local session for replicated commands was closed: %w", err))
 		case first == nil:
-			first = classifyError(fmt.Errorf("%s has failed here: %w", what(i), err))
+			first = classifyError(fmt.Errorf("%s failed on this cluster: %w", what(i), err))
 		}
 	}
 	return first
 }
 
-// describe returns the first words of command i.
+// describeCommand returns the name and first argument of command i.
 func describeCommand(commands []byte, i int) string {
 	var p resp.Parser
 	limits := resp.DefaultLimits()
@@ -148,10 +150,11 @@ func describeCommand(commands []byte, i int) string {
 	}
 }
 
-// passing are the codes of errors that tell of the cluster's present state, not of the command.
+// transientErrors lists the error codes that reflect the current state of the cluster and not a problem with the
+// command.
 var transientErrors = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
 
-// judge makes an error fatal that wraps an error reply of this cluster, unless that may pass.
+// classifyError marks an error as fatal if it wraps an error reply from this cluster that is not transient.
 func classifyError(err error) error {
 	var why reply.Error
 	if !errors.As(err, &why) {
@@ -164,18 +167,18 @@ func classifyError(err error) error {
 	return fatalError{err}
 }
 
-// control are the commands of a stream that write nothing by their own flags.
+// controlCommands lists the commands that appear in a replication stream although they are not flagged as writes.
 var controlCommands = []string{"select", "multi", "exec", "function", "script", "xgroup"}
 
-// admits returns an error for a command that no master propagates. The session has all rights, and a source or a file is not
-// to change the cluster's settings or users.
+// checkAllowed returns an error for a command that no master would propagate. The session has full permissions, so this
+// check keeps a source or a file from changing the cluster's settings or users.
 func (a *applier) checkAllowed(name []byte) (bool, error) {
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:
-		return false, fatalError{fmt.Errorf("the source has used %.40q, a command that Troupe does not have: %s",
+		return false, fatalError{fmt.Errorf("the source used %.40q, which Troupe does not support: %s",
 			name, a.advice())}
 	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(controlCommands, info.Name):
-		return false, fatalError{fmt.Errorf("the source has sent %.40q, which writes nothing: %s", name, a.advice())}
+		return false, fatalError{fmt.Errorf("the source sent %.40q, which is not a write command: %s", name, a.advice())}
 	}
 	return true, nil
 }

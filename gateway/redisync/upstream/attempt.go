@@ -11,11 +11,11 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// watchEvery is how often the masters are asked how far they are.
+// lagPollInterval is how often the masters are polled for their replication offsets.
 const lagPollInterval = 250 * time.Millisecond
 
-// attempt is one copy of all keys, and the streams that follow it. If one master of several must send all of its keys again,
-// all do.
+// attempt is one full sync and the replication streams that follow it. If any one master needs a new full sync, all of
+// them do.
 type attempt struct {
 	job    *job
 	dialer *dialer
@@ -23,13 +23,13 @@ type attempt struct {
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
 	links      []*masterLink
-	lossMarker int64 // when it began, see lastLoss
+	lossMarker int64 // the result of lossMarker when the attempt started
 
-	mu     sync.Mutex // is held while a state is published
-	loaded bool       // all links have been up
+	mu     sync.Mutex // held while a state is published
+	loaded bool       // all links have been up at some point
 }
 
-// runAttempt returns why the attempt has ended.
+// runAttempt runs one attempt and returns the reason why it ended.
 func (j *job) runAttempt(o *dialer) error {
 	v, err := o.inspect(j.ctx, j.currentStatus().Source.Masters)
 	if err != nil {
@@ -67,7 +67,7 @@ func (j *job) runAttempt(o *dialer) error {
 	return context.Cause(a.ctx)
 }
 
-// eachLink runs f for all links at the same time, and waits for them. The first error ends the attempt.
+// eachLink runs f for all links concurrently and waits for them. The first error cancels the attempt.
 func (a *attempt) eachLink(f func(*masterLink) error) {
 	var all sync.WaitGroup
 	for _, l := range a.links {
@@ -80,7 +80,7 @@ func (a *attempt) eachLink(f func(*masterLink) error) {
 	all.Wait()
 }
 
-// install replaces the cluster's data by the snapshots of all masters, which have been received and verified.
+// install replaces the cluster's data with the masters' snapshots, which have already been received and verified.
 func (a *attempt) install() {
 	var parts []*stagedData
 	for _, l := range a.links {
@@ -95,7 +95,7 @@ func (a *attempt) install() {
 	}
 }
 
-// turn notes that a link is up or, with an error, down.
+// setLinkState records that a link is up or, if down is not nil, that it is down.
 func (a *attempt) setLinkState(l *masterLink, down error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,7 +114,8 @@ func (a *attempt) setLinkState(l *masterLink, down error) error {
 	return nil
 }
 
-// watch finds out how far a link is behind, until the attempt ends, the layout of the source changes or keys are lost here.
+// monitorLag tracks a link's replication lag until the attempt ends, the source's slot layout changes, or this cluster
+// loses data.
 func (a *attempt) monitorLag(l *masterLink) error {
 	var s *sourceConn
 	for sleep(a.ctx, lagPollInterval) == nil {
@@ -123,7 +124,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 		}
 		if s == nil {
 			if s, _ = a.dialer.dial(a.ctx, l.addr); s == nil {
-				continue // the link tells of that
+				continue // the link itself reports connection failures
 			}
 		}
 		var at position
@@ -150,7 +151,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 	return nil
 }
 
-// lastLoss returns a number that changes whenever a shard loses its data.
+// lossMarker returns a number that changes whenever a shard loses its data.
 func lossMarker(srv *session.Server) (sum int64) {
 	for _, a := range srv.Env.Topology.Load().Assignments {
 		sum += a.LostAt
@@ -158,9 +159,9 @@ func lossMarker(srv *session.Server) (sum int64) {
 	return sum
 }
 
-var errDataLost = errors.New("keys were lost here with a node, so all are copied again")
+var errDataLost = errors.New("a node failure lost imported keys, so a new full sync is needed")
 
-// intact returns an error if a shard has lost what the attempt has brought.
+// checkNoLoss returns an error if a shard has lost data since the attempt started.
 func (a *attempt) checkNoLoss() error {
 	if lossMarker(a.job.Server) != a.lossMarker {
 		return errDataLost
@@ -176,16 +177,15 @@ func (a *attempt) updateLag(s *Status) {
 }
 
 var (
-	errBusy         = errors.New("a check or a switch is under way")
-	errTroupeSource = errors.New("the source is a Troupe, whose offsets do not tell how far a replica is: " +
-		"stop its writers, let WAIT there count this replica, and then `troupe import stop`")
+	errBusy         = errors.New("a check or a switch is already in progress")
+	errTroupeSource = errors.New("the source is a Troupe cluster, whose offsets do not show replication lag; stop its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
 )
 
-// reserve returns the attempt, for a check or a switch. The caller unlocks j.busy.
+// reserve returns the current attempt for a check or a switch. On success, the caller must unlock j.busy.
 func (j *job) reserve() (*attempt, error) {
 	switch a, phase := j.attempt.Load(), j.currentStatus().Phase; {
 	case a == nil || phase != Following:
-		return nil, fmt.Errorf("the cluster does not follow the source just now (%s): see `troupe import status`", phase)
+		return nil, fmt.Errorf("the cluster is not currently following the source (%s); see `troupe import status`", phase)
 	case a.isTroupe:
 		return nil, errTroupeSource
 	case !j.busy.TryLock():

@@ -14,34 +14,34 @@ import (
 )
 
 const (
-	// readBytes is how much of a stream is read at a time.
+	// readBytes is the number of bytes read from a stream at a time.
 	readBytes = 64 << 10
-	// keptBytes is how much memory for commands is kept.
+	// maxRetainedBytes is the largest command buffer that is kept for reuse.
 	maxRetainedBytes = 4 << 20
-	// maxBatch is how many bytes a transaction may have.
+	// maxBatch is the maximum size of a transaction in bytes.
 	maxBatch = resp.DefaultMaxQuery
 )
 
-// batch is commands to be carried out.
+// batch is a sequence of commands to execute.
 type batch struct {
-	text []byte     // without MULTI and EXEC
-	ends []boundary // after each command outside of transactions, and after each EXEC
+	text []byte     // the encoded commands, without MULTI and EXEC
+	ends []boundary // one after each command outside a transaction, and one after each EXEC
 }
 
-// boundary is a place in a batch.
+// boundary is a position in a batch. Its counts are cumulative.
 type boundary struct {
-	text         int   // bytes of its text
-	commands     int   // how many these are
-	writes       int   // how many of them are not SELECT
-	transactions int   // that have ended
-	offset       int64 // bytes of the stream, with commands that were left out
+	text         int // bytes of batch.text
+	commands     int
+	writes       int   // commands other than SELECT
+	transactions int   // completed transactions
+	offset       int64 // bytes of the stream, including skipped commands
 }
 
-// batches cuts a replication stream, or an AOF, into batches. None ends within a transaction, so a stream that breaks leaves
-// none open.
+// batchReader splits a replication stream or an AOF into batches. A batch never ends inside a transaction, so a broken
+// stream leaves no transaction open.
 type batchReader struct {
 	in io.Reader
-	// wants tells by its name whether a command goes into the batch.
+	// filter reports, from a command's name, whether the command belongs in the batch.
 	filter func(name []byte) (bool, error)
 	// observe, if not nil, is called with each command.
 	observe func(args [][]byte)
@@ -49,12 +49,12 @@ type batchReader struct {
 	missingDB *int64
 	parser    resp.Parser
 	buffer    []byte
-	parsed    int // how much of it
+	parsed    int // bytes of buffer that have been parsed
 	batch     batch
 }
 
-// next waits for the next batch, which is valid until the next call. With an error the batch has what was whole before that.
-// If the input ends within a command or a transaction, the error is io.ErrUnexpectedEOF.
+// next waits for the next batch, which is valid until the next call. On an error, the batch holds the complete commands
+// that preceded it. If the input ends inside a command or a transaction, the error is io.ErrUnexpectedEOF.
 func (r *batchReader) next() (*batch, error) {
 	b, at, open, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
 	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > maxRetainedBytes {
@@ -63,8 +63,8 @@ func (r *batchReader) next() (*batch, error) {
 	missingDB := *r.missingDB
 	for {
 		rest := r.buffer[r.parsed:]
-		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // that is an annotation in an AOF
-			return b, fatalError{fmt.Errorf("%.40q stands where a command belongs", rest)}
+		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // # starts an annotation in an AOF
+			return b, fatalError{fmt.Errorf("expected a command, found %.40q", rest)}
 		}
 		args, n, malformed := r.parser.Next(rest, &limits)
 		if malformed != nil {
@@ -104,9 +104,10 @@ func (r *batchReader) next() (*batch, error) {
 				missingDB, b.text = 0, append(b.text, text...)
 				at.text, at.commands = len(b.text), at.commands+1
 			}
-		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"): // It is empty, or the import would have ended.
+		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"):
+			// The database is empty, or the import would already have failed.
 		case missingDB != 0 && !ignoresSelectedDB(args[0]):
-			return b, fatalError{fmt.Errorf("the source has written to database %d with %.40q: %s",
+			return b, fatalError{fmt.Errorf("the source wrote to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
 		default:
 			at.writes++
@@ -123,7 +124,7 @@ func (r *batchReader) next() (*batch, error) {
 }
 
 // databaseAdvice explains why a write to a database beyond the last one ends an import.
-var databaseAdvice = fmt.Sprintf("Troupe has only the databases 0 to %d, so move those keys and import again",
+var databaseAdvice = fmt.Sprintf("Troupe has only databases 0 to %d, so move those keys and import again",
 	keyspace.Databases-1)
 
 // ignoresSelectedDB reports whether a replicated command has the same effect in every database.
@@ -132,10 +133,10 @@ func ignoresSelectedDB(name []byte) bool {
 		func(word string) bool { return engine.IsKeyword(name, word) })
 }
 
-// read reads more input. open tells that a transaction has begun.
+// fill reads more input. open is set if a transaction is in progress.
 func (r *batchReader) fill(open bool) error {
 	if len(r.batch.text) > maxBatch {
-		return fatalError{fmt.Errorf("a transaction has more than %d bytes", maxBatch)}
+		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxBatch)}
 	}
 	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {
 		r.buffer = bytes.Clone(rest)

@@ -17,30 +17,31 @@ import (
 )
 
 // A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
-// with the import that it checks. It reads large values in pages, which keeps the source responsive.
+// with the import that it verifies. It reads large values in pages, which keeps the source responsive.
 //
-// The source keeps taking writes, so two reads can differ merely because they were made at different times. Such a
-// read is repeated exactly: the source answers it in a transaction that also reports the replication offset, and the
-// link waits at that offset while the cluster answers it.
+// The source keeps accepting writes, so two reads can differ merely because they were made at different times. Such a
+// read is repeated at a fixed offset: the source executes it in a transaction that also reports the replication offset,
+// and the link is held at that offset while the cluster executes it.
 
 const (
-	// maxExamples is how many differing keys a check names, and maxDifferences after how many it stops.
+	// maxExamples is the number of differing keys that a check names, and maxDifferences is the number at which it
+	// stops.
 	maxExamples    = 10
 	maxDifferences = 1000
-	// checkBatch is how many probes share a round trip.
+	// checkBatch is the number of probes per round trip.
 	checkBatch = 500
-	// exactAttempts is how often an exact read must differ. One is not enough, because the read itself can make the
-	// source delete a key that has expired.
+	// exactAttempts is the number of exact reads that must all differ. One is not enough, because the read itself can
+	// make the source delete an expired key.
 	exactAttempts = 3
 	// checkTimeout is how long a check waits for a reply, or for a link to reach an offset.
 	checkTimeout = time.Minute
-	// holdLink is a limit that keeps a link where it is.
+	// holdLink is the limit that holds a link at its current offset.
 	holdLink = -1
 )
 
 var errTooManyDifferences = errors.New("too many differences")
 
-// beginCheck begins a check, whose result the job's status will have.
+// beginCheck starts a check in the background. The result appears in the job's status.
 func (j *job) beginCheck() error {
 	a, err := j.reserve()
 	if err != nil {
@@ -67,11 +68,11 @@ type checker struct {
 	*attempt
 	local       *checkConn
 	sources     []*checkConn // in the order of the links
-	slotSources []int        // the index of the source that has each slot
-	relative    bool         // the source is older than Redis 7.0, and reports only the remaining time of an expiry
+	slotSources []int        // for each slot, the index of its source
+	relative    bool         // the source is older than Redis 7.0 and reports only relative TTLs
 	db          int
-	differing   map[string]bool // keys of db
-	slots       map[uint16]bool // that have differing keys
+	differing   map[string]bool // differing keys in db
+	slots       map[uint16]bool // slots with differing keys
 	result      Check
 }
 
@@ -107,7 +108,7 @@ func (c *checker) connect(ctx context.Context) error {
 		c.sources = append(c.sources, &checkConn{client.NewConn(s.socket), l.addr})
 	}
 	for _, to := range append([]*checkConn{c.local}, c.sources...) {
-		// Servers before Redis 7.2 refuse NO-TOUCH, and then the check counts as an access to each key.
+		// Servers before Redis 7.2 reject NO-TOUCH, in which case the check counts as an access to each key.
 		replies, err := to.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
 		if err != nil {
 			return err
@@ -117,7 +118,7 @@ func (c *checker) connect(ctx context.Context) error {
 	return nil
 }
 
-// slotOwners returns for each slot the index of its master in a layout.
+// slotSources returns, for each slot, the index of its master in a layout.
 func slotSources(layout string) []int {
 	owners := make([]int, slot.Count)
 	for i, line := range strings.Split(layout, "\n") {
@@ -166,7 +167,8 @@ func (c *checker) compareDatabase() error {
 	return c.local.scan(func(keys []probe) error { return c.findExtraKeys(keys, exists) })
 }
 
-// findExtraKeys reports those of the cluster's keys that the source lacks. exists says whether it has the database.
+// findExtraKeys reports the cluster's keys that the source lacks. exists is false if the source lacks the whole
+// database.
 func (c *checker) findExtraKeys(keys []probe, exists bool) error {
 	bySource := make([][]probe, len(c.sources))
 	for _, p := range keys {
@@ -185,7 +187,7 @@ func (c *checker) findExtraKeys(keys []probe, exists bool) error {
 	return nil
 }
 
-// compare runs probes against one source and the cluster. With deep it also runs the probes that follow from them.
+// compare runs probes against one source and the cluster. If deep is set, it also runs their follow-up probes.
 func (c *checker) compare(source int, queue []probe, deep bool) error {
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), checkBatch)]
@@ -215,7 +217,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	return nil
 }
 
-// read returns the replies of the source to each probe, and those of the cluster once it has caught up with them.
+// read returns the source's replies to the probes, and the cluster's replies once it has caught up with the source.
 func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]client.Value, err error) {
 	requests := make([][]request, len(batch), len(batch)+1)
 	for i, p := range batch {
@@ -269,7 +271,8 @@ func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []cl
 	return sourceReply, groups[0], nil
 }
 
-// offsetIn returns the offset in a reply to INFO replication, which must be about the stream that the link follows.
+// offsetIn returns the offset in a reply to INFO replication. It fails if the reply describes a different stream from
+// the one that the link follows.
 func (l *masterLink) offsetIn(info client.Value) (int64, error) {
 	fields := parseInfo(string(info.Text))
 	if fields["master_replid"] != l.id.Load() {
@@ -278,14 +281,14 @@ func (l *masterLink) offsetIn(info client.Value) (int64, error) {
 	return strconv.ParseInt(fields["master_repl_offset"], 10, 64)
 }
 
-// reach waits until the link has applied the source's stream up to an offset.
+// waitForOffset waits until the link has applied the source's stream up to offset.
 func (l *masterLink) waitForOffset(offset int64) error {
 	ctx, cancel := context.WithTimeoutCause(l.ctx, checkTimeout, errors.New("the cluster is too far behind the source"))
 	defer cancel()
 	return waitUntil(ctx, func() bool { return l.offset.Load() >= offset })
 }
 
-// report counts a key that differs.
+// report records a key that differs.
 func (c *checker) report(p probe, difference string) error {
 	example := difference
 	if p.kind != probeLibraries {
@@ -308,7 +311,7 @@ func (c *checker) report(p probe, difference string) error {
 // request is a command with its arguments.
 type request []string
 
-// client is a connection of a check, to the source or to the cluster.
+// checkConn is a check's connection to the source or to the cluster.
 type checkConn struct {
 	conn *client.Conn
 	name string
@@ -323,20 +326,21 @@ func (c *checkConn) do(requests ...request) (replies []client.Value, err error) 
 			text = fmt.Appendf(text, "$%d\r\n%s\r\n", len(arg), arg)
 		}
 	}
-	var writing sync.WaitGroup                      // a server may stop reading while its replies are not read
-	writing.Go(func() { _ = c.conn.SendRaw(text) }) // if it fails, so does a read
+	// Write concurrently, because a server may stop reading while its replies are unread.
+	var writing sync.WaitGroup
+	writing.Go(func() { _ = c.conn.SendRaw(text) }) // if this fails, so does a read
 	defer writing.Wait()
 	replies = make([]client.Value, len(requests))
 	for i := range replies {
 		if replies[i], err = c.conn.Read(checkTimeout); err != nil {
 			c.conn.Close()
-			return nil, fmt.Errorf("cannot read the reply of %s to %s: %w", c.name, requests[i][0], err)
+			return nil, fmt.Errorf("cannot read the reply from %s to %s: %w", c.name, requests[i][0], err)
 		}
 	}
 	return replies, nil
 }
 
-// doGroups is like do, but groups the replies as the requests are, and fails at an unexpected error reply.
+// doGroups is like do, but groups the replies like the requests, and fails on an unexpected error reply.
 func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
 	all := slices.Concat(groups...)
 	replies, err := c.do(all...)
@@ -358,7 +362,7 @@ func (c *checkConn) doOne(r request) (client.Value, error) {
 	return replies[0][0], nil
 }
 
-// vet returns the first error reply that says nothing about the data, such as a missing permission.
+// checkErrors returns the first error reply that is unrelated to the data, such as a missing permission.
 func (c *checkConn) checkErrors(requests []request, replies []client.Value) error {
 	for i, v := range replies {
 		aboutData := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
@@ -371,7 +375,7 @@ func (c *checkConn) checkErrors(requests []request, replies []client.Value) erro
 }
 
 func (c *checkConn) failure(r request, reply client.Value) error {
-	return fmt.Errorf("%s answers %s with: %.200s", c.name, r[0], reply.Text)
+	return fmt.Errorf("%s replied to %s with: %.200s", c.name, r[0], reply.Text)
 }
 
 // scan calls f with a probe for each key of the selected database, a page at a time.

@@ -16,14 +16,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
+// Commands lists the commands that this package implements. REPLICAOF affects all nodes, so in a transaction it runs
+// after the other commands.
 var Commands = []session.Command{
 	{Spec: &replicaofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
 	{Spec: &slaveofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
 	{Spec: &ImportSpec, Run: troupeImport},
 }
 
-// nothingHere is another node's part of REPLICAOF: the catalog tells it all.
+// replyOK is the part of REPLICAOF that runs on other nodes. They have nothing to do, because they learn of the change
+// from the catalog.
 func replyOK(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
 
 var replicaofSpec = command.Spec{
@@ -31,7 +33,7 @@ var replicaofSpec = command.Spec{
 	Number:     597,
 	Group:      command.GroupServer,
 	Since:      "5.0.0",
-	Summary:    "Makes the whole cluster a replica of a Redis or a Redis Cluster, or a master again",
+	Summary:    "Makes the whole cluster replicate a Redis server or Redis Cluster, or stops replication",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Admin | command.NoScript | command.Stale | command.NoAsyncLoading,
@@ -54,13 +56,13 @@ var slaveofSpec = func() command.Spec {
 	return r
 }()
 
-// ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as it waits for others.
+// ImportSpec describes TROUPE IMPORT. The command is excluded from SLOWLOG, because it waits for other servers.
 var ImportSpec = command.Spec{
 	Name:       "import",
 	Number:     599,
 	Group:      command.GroupServer,
 	Since:      "0.1.0",
-	Summary:    "Begins, shows, checks and ends an import: what `troupe import` says to a node",
+	Summary:    "Starts, monitors, checks and finishes an import; used by `troupe import`",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipSlowlog,
@@ -93,8 +95,8 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 	case s.Port.ClusterMode:
 		r.Out.Error(errClusterPort)
 	case sentinelName.MatchString(s.Name):
-		// Sentinel may know this address from a Redis server that had it before.
-		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", requestedBy)
+		// Sentinel may remember this address from a Redis server that used it before.
+		im.Log.Warn("refused REPLICAOF from Sentinel; run SENTINEL RESET or SENTINEL REMOVE on that Sentinel", "client", requestedBy)
 		r.Out.Error(errSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
@@ -107,7 +109,7 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// later does work on a goroutine of its own, and then replies with its error, or by write.
+// runAsync runs work on its own goroutine. It then replies with the error, or calls write if there is none.
 func runAsync(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
 	r.Async(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
@@ -119,7 +121,7 @@ func runAsync(s *session.Session, r *session.LocalCall, work func() error, write
 	})
 }
 
-// troupeImport replies with a Status as JSON.
+// troupeImport implements TROUPE IMPORT, which replies with a Status as JSON.
 func troupeImport(s *session.Session, r *session.LocalCall) {
 	im, action, args := importerOf(s), strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
 	requestedBy := requester(s)

@@ -21,31 +21,31 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// answerWait is how long a source has to take a connection, or to answer a command.
+// replyTimeout is how long a source has to accept a connection or reply to a command.
 const replyTimeout = 10 * time.Second
 
-// ParseURL reads redis://[[user]:password@]host[:port], or rediss://… for TLS. The result has a port.
+// ParseURL parses redis://[[user]:password@]host[:port], or rediss://… for TLS. The result always has a port.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" || u.RawQuery != "" {
-		return nil, errors.New("a source is written redis://[[user]:password@]host[:port], or rediss://… for TLS")
+		return nil, errors.New("the source must have the form redis://[[user]:password@]host[:port], or rediss://… for TLS")
 	}
 	if u.Path != "" && u.Path != "/" && u.Path != "/0" {
-		return nil, errors.New("all databases of a source are imported: leave the number out")
+		return nil, errors.New("all databases of a source are imported; omit the database number")
 	}
 	port := cmp.Or(u.Port(), "6379")
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return nil, errors.New("a port is a number up to 65535")
+		return nil, errors.New("the port must be a number up to 65535")
 	}
 	u.Host, u.Path = net.JoinHostPort(u.Hostname(), port), ""
 	return u, nil
 }
 
-// origin is the way to the servers of a source.
+// dialer connects to the servers of a source.
 type dialer struct {
 	srv  *session.Server
 	url  *url.URL
-	auth []string // the command, nil: none is needed
+	auth []string // the AUTH command, or nil if none is needed
 }
 
 func newDialer(srv *session.Server, u *url.URL) *dialer {
@@ -53,7 +53,7 @@ func newDialer(srv *session.Server, u *url.URL) *dialer {
 	user, password := l.MasterUser, l.MasterAuth
 	if given, ok := u.User.Password(); ok {
 		user, password = u.User.Username(), given
-	} else if u.User != nil { // as redis-cli reads it
+	} else if u.User != nil { // a lone value is the password, as in redis-cli
 		user, password = "", u.User.Username()
 	}
 	o := &dialer{srv: srv, url: u}
@@ -65,16 +65,16 @@ func newDialer(srv *session.Server, u *url.URL) *dialer {
 	return o
 }
 
-// server is a connection to a server of the source.
+// sourceConn is a connection to one server of the source.
 type sourceConn struct {
 	addr          string
 	socket        net.Conn
 	in            *bufio.Reader
-	timeout       time.Duration // of each read
+	timeout       time.Duration // for each read
 	stopAutoClose func() bool
 }
 
-// dial connects to a server. The connection ends with ctx at the latest.
+// dial connects to a server and authenticates. The connection is closed when ctx is done.
 func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	plain := &net.Dialer{Timeout: replyTimeout}
 	dial := plain.DialContext
@@ -97,7 +97,7 @@ func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	}
 	if _, err := s.do(hello...); err != nil {
 		if s.close(); strings.Contains(err.Error(), "NOAUTH") {
-			err = fmt.Errorf("%s wants a password: write redis://:PASSWORD@%s, or set masterauth", addr, o.url.Host)
+			err = fmt.Errorf("%s requires a password; use redis://:PASSWORD@%s, or set masterauth", addr, o.url.Host)
 		}
 		return nil, err
 	}
@@ -109,9 +109,9 @@ func (s *sourceConn) close() {
 	s.socket.Close()
 }
 
-// Read implements io.Reader, for in. The end of the connection is an error like any other.
+// Read implements io.Reader for s.in. It returns every failure, including EOF, as a connError.
 func (s *sourceConn) Read(b []byte) (int, error) {
-	_ = s.socket.SetReadDeadline(time.Now().Add(s.timeout)) // if it fails, so does Read
+	_ = s.socket.SetReadDeadline(time.Now().Add(s.timeout)) // if this fails, so does the read
 	n, err := s.socket.Read(b)
 	if err != nil {
 		err = connError{s.addr, err}
@@ -119,14 +119,14 @@ func (s *sourceConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// broken is an error of a connection.
+// connError is a failure of the connection itself.
 type connError struct {
 	addr  string
 	cause error
 }
 
 func (b connError) Error() string {
-	return fmt.Sprintf("the link to %s has broken (%v)", b.addr, b.cause)
+	return fmt.Sprintf("the link to %s was lost (%v)", b.addr, b.cause)
 }
 
 func (s *sourceConn) send(args ...string) error {
@@ -141,25 +141,26 @@ func (s *sourceConn) send(args ...string) error {
 	return nil
 }
 
-// do sends a command and returns the last text of its reply. An error reply is wrapped as a reply.Error.
+// do sends a command and returns the last string in its reply. An error reply is returned as a wrapped reply.Error.
 func (s *sourceConn) do(args ...string) (text string, err error) {
 	if err = s.send(args...); err == nil {
 		err = readReply(s.in, &text)
 	}
 	if err != nil && !errors.As(err, &connError{}) {
-		err = fmt.Errorf("%s answers %s with: %w", s.addr, args[0], err)
+		err = fmt.Errorf("%s replied to %s with: %w", s.addr, args[0], err)
 	}
 	return text, err
 }
 
 func isErrorReply(err error) bool { return errors.As(err, new(reply.Error)) }
 
-// maxReplyText is how many bytes a text may have that is kept of a reply.
+// maxReplyText is the maximum size in bytes of a reply string that is retained.
 const maxReplyText = 16 << 20
 
-var errReply = errors.New("something that is no reply of a Redis")
+var errReply = errors.New("data that is not a valid RESP reply")
 
-// readLine returns the next line that is not empty, valid until the next read. A master sends empty ones while it is busy.
+// readLine returns the next non-empty line, which is valid until the next read. A busy master sends empty lines as
+// keepalives.
 func readLine(in *bufio.Reader) (line []byte, err error) {
 	for len(line) == 0 && err == nil {
 		line, err = in.ReadSlice('\n')
@@ -168,7 +169,8 @@ func readLine(in *bufio.Reader) (line []byte, err error) {
 	return line, err
 }
 
-// readReply reads a reply in RESP2, and returns the first error in it as a reply.Error. last, if not nil, gets its last text.
+// readReply reads a RESP2 reply and returns the first error in it as a reply.Error. If last is not nil, it receives the
+// last string in the reply.
 func readReply(in *bufio.Reader, last *string) (first error) {
 	for left := int64(1); left > 0; left-- {
 		line, err := readLine(in)

@@ -1,10 +1,12 @@
-// Package importer makes the cluster a replica of a running Redis, or of all masters of a Redis Cluster, until it takes their
-// place; and it loads RDB and AOF files into a cluster that runs. It is behind REPLICAOF and `troupe import`.
+// Package upstream makes the cluster replicate a running Redis server, or all masters of a Redis Cluster, until the
+// cluster replaces them. It also loads RDB and AOF files into a running cluster. It implements REPLICAOF and `troupe
+// import`.
 //
-// What the cluster follows is a setting in its catalog. While there is one, all nodes refuse their clients' writes, and keys
-// neither expire nor are evicted: the master says when they go. One node runs the job. It receives and verifies the master's
-// snapshot before it removes anything (replace.go), and sends each shard its keys (load.go);
-// then it passes the master's commands to a session of its own, so they are routed
-// and made atomic as any client's are (apply.go). A command that fails is never passed over: the job begins again, or stops and
-// says why.
+// The source is a cluster setting in the catalog. While it is set, all nodes refuse client writes, and keys neither
+// expire nor are evicted, because the upstream master decides when they are deleted.
+//
+// One node runs the job. It receives and verifies the master's snapshot before it deletes anything, and then sends each
+// shard its keys. After that, an applier passes the master's commands to a local session, so they are routed and made
+// atomic like any client's commands. A failed command is never skipped: the job either starts over or stops with an
+// explanation.
 package upstream

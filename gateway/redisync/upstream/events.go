@@ -7,10 +7,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// maxEvents is how many events wait for TakeEvents. Older ones are dropped.
+// maxEvents is the number of events that may be queued. Older ones are dropped.
 const maxEvents = 64
 
-// eventQueue holds the cluster events that the journal has not taken yet.
+// eventQueue holds the cluster events that the journal has not collected yet.
 type eventQueue struct {
 	mu      sync.Mutex
 	pending []string
@@ -30,12 +30,12 @@ func (im *Importer) TakeEvents() (events []string) {
 	return events
 }
 
-// announce logs a change of what the cluster follows, and records it as a cluster event. Every node does so, and no
-// data is removed before all nodes that are up have seen the loading state.
+// announce logs a change of the cluster's source and records it as a cluster event. Every node does this, and no data
+// is deleted until all nodes that are up have seen the loading state.
 func (im *Importer) announce(before, now *session.Upstream) {
 	if before != nil && (now == nil || now.ID != before.ID) {
 		if before.State == session.UpstreamLoading && before.URL != "" {
-			im.Log.Error("import ended while loading, the data is incomplete", "source", before.Address())
+			im.Log.Error("import ended while loading; the data is incomplete", "source", before.Address())
 			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
 		} else {
 			im.Log.Info("import ended", "source", before.Address())
@@ -47,11 +47,11 @@ func (im *Importer) announce(before, now *session.Upstream) {
 		return
 	}
 	if before == nil {
-		im.Log.Warn("import started, clients cannot write", "source", now.Address(), "requested_by", now.RequestedBy)
+		im.Log.Warn("import started; client writes are refused", "source", now.Address(), "requested_by", now.RequestedBy)
 		im.events.add("An import from %s started, requested by %s", now.Address(), now.RequestedBy)
 	}
 	if now.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
 		im.Log.Warn("replacing all data", "source", now.Address(), "requested_by", now.RequestedBy)
-		im.events.add("All data is being replaced by that of %s", now.Address())
+		im.events.add("All data is being replaced with data from %s", now.Address())
 	}
 }

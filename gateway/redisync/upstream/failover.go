@@ -16,11 +16,11 @@ import (
 )
 
 // A master that has been replaced by a failover may not know it yet, so its own role proves nothing. A switch therefore
-// also consults the Sentinels and the replicas. It blocks writes on each replica before it checks its role for the last
-// time, so a replica that is promoted later cannot accept writes that the cluster would never receive.
+// also consults the source's Sentinels and replicas. It blocks writes on each replica before the final check of that
+// replica's role, so that a replica promoted later cannot accept writes that the cluster would never receive.
 
 const (
-	// maxKnownPeers is how many replicas, and how many Sentinels, an import remembers.
+	// maxKnownPeers is the number of replicas, and of Sentinels, that an import remembers.
 	maxKnownPeers = 1024
 	// maxHelloBytes is the length of the longest Sentinel announcement that is parsed.
 	maxHelloBytes = 1024
@@ -28,25 +28,26 @@ const (
 	helloChannel = "__sentinel__:hello"
 	// helloTimeout is how long a switch waits for these announcements.
 	helloTimeout = 5 * time.Second
-	// replicaTimeout is how long a replica has to answer while the source's writes are paused.
+	// replicaTimeout is how long a source's replica has to respond while the source's writes are paused.
 	replicaTimeout = 3 * time.Second
 )
 
-// topology is what an import has learned about the replicas and Sentinels of a source that is not a Redis Cluster.
-// Replicas are never forgotten, because a master stops listing a replica once that has been promoted.
+// failoverInfo holds what an import has learned about the replicas and Sentinels of a source that is not a Redis
+// Cluster. Replicas are never dropped from it, because a master stops listing a replica once that replica has been
+// promoted.
 type failoverInfo struct {
 	mu       sync.Mutex
 	replicas []string
-	hellos   map[string]hello // the latest one of each Sentinel, by its address
+	hellos   map[string]hello // the latest announcement of each Sentinel, by address
 }
 
-// hello is an announcement of a Sentinel.
+// hello is an announcement from a Sentinel.
 type hello struct {
 	master   string
 	received time.Time
 }
 
-// addReplicas remembers replicas, and returns all known ones.
+// addReplicas records replicas and returns all known ones.
 func (t *failoverInfo) addReplicas(addrs []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,7 +59,7 @@ func (t *failoverInfo) addReplicas(addrs []string) []string {
 	return slices.Clone(t.replicas)
 }
 
-// observe records a command of the replication stream if it is an announcement of a Sentinel.
+// observe records a command from the replication stream if it is a Sentinel's announcement.
 func (t *failoverInfo) observe(args [][]byte) {
 	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsKeyword(args[0], "PUBLISH") ||
 		len(args[2]) > maxHelloBytes {
@@ -89,7 +90,7 @@ func (t *failoverInfo) announcements(after time.Time) map[string]hello {
 	return found
 }
 
-// listedReplicas returns the addresses of the replicas in a reply to INFO. Imports, which have port 0, are left out.
+// listedReplicas returns the addresses of the replicas in a reply to INFO. It omits imports, which have port 0.
 func listedReplicas(info map[string]string) (addrs []string) {
 	for i := 0; info[fmt.Sprint("slave", i)] != ""; i++ {
 		fields := parsePairs(info[fmt.Sprint("slave", i)], ",")
@@ -146,22 +147,21 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 		}
 	}
 	expected := connected
-	if err != nil { // The user may not list clients, so any Sentinel that was heard before may be connected.
+	if err != nil { // The user may not list clients, so assume that every Sentinel seen before is connected.
 		expected = len(known.announcements(time.Time{}))
 	}
 	wait, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	timedOut := waitUntil(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
 	if timedOut && connected > 0 && len(known.announcements(began)) == 0 {
-		return fmt.Errorf("no Sentinel has confirmed that %s is still the master: try again, or stop the Sentinels", m.addr)
+		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels", m.addr)
 	}
 	replicas := known.addReplicas(nil)
 	for sentinel, h := range known.announcements(time.Time{}) {
 		m.monitored = true
 		// A Sentinel that has disconnected may have known this master under an address that is not in own.
 		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, own) {
-			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s names %s: import again from "+
-				"there (if both addresses are the same server, stop the Sentinels and switch again)",
+			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from that server (if both addresses are the same server, stop the Sentinels and switch again)",
 				m.addr, sentinel, h.master)
 		}
 	}
@@ -178,12 +178,12 @@ func resolvesTo(ctx context.Context, addr string, addrs []string) bool {
 	return slices.ContainsFunc(ips, func(ip string) bool { return slices.Contains(addrs, net.JoinHostPort(ip, port)) })
 }
 
-// oldReplica is a present or former replica of a master of the source during a switch.
+// sourceReplica is a current or former replica of one of the source's masters, during a switch.
 type sourceReplica struct {
 	addr        string
 	attached    bool        // the master lists it as connected
 	conn        *sourceConn // nil unless the server at addr is known to replicate the master
-	savedConfig []string    // its values of closing, once the switch has begun to change them
+	savedConfig []string    // its original values of writeBlockConfig, once the switch starts to change them
 	blocked     bool
 }
 
@@ -211,7 +211,7 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	return m.eachReplica(func(r *sourceReplica) error {
 		s, err := m.link.dialer.dial(ctx, r.addr)
 		if err != nil {
-			return nil // The result of the switch names the replica.
+			return nil // The switch's final note warns about this replica.
 		}
 		follows, err := m.checkReplica(r, s)
 		if follows {
@@ -221,8 +221,8 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	})
 }
 
-// checkReplica reports whether s replicates the master, and returns an error if it shows that there was a failover.
-// Neither is the case if s does not answer, or if the replica's address leads to an unrelated server from here.
+// checkReplica reports whether s replicates the master, and returns an error if s shows that there was a failover. It
+// does neither if s does not respond, or if the replica's address leads to an unrelated server from this node.
 func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failover error) {
 	info, err := s.info("replication")
 	if err != nil {
@@ -233,12 +233,10 @@ func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bo
 	case info["master_replid"] == id:
 		return !isMaster, nil
 	case isMaster && (info["master_replid2"] == id || !r.attached):
-		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted: "+
-			"import again from the current master", m.addr, r.addr)
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted; import again from the current master", m.addr, r.addr)
 	case info["master_replid2"] == id:
 		other := net.JoinHostPort(info["master_host"], info["master_port"])
-		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s: "+
-			"import again from the current master", m.addr, r.addr, other)
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s; import again from the current master", m.addr, r.addr, other)
 	}
 	return false, nil
 }
@@ -259,7 +257,7 @@ func (m *sourceMaster) blockReplicas() error {
 	})
 }
 
-// reopenReplicas undoes blockReplicas.
+// unblockReplicas undoes blockReplicas.
 func (m *sourceMaster) unblockReplicas() error {
 	return m.eachReplica(func(r *sourceReplica) error {
 		if r.savedConfig == nil {
@@ -274,10 +272,10 @@ func (m *sourceMaster) unblockReplicas() error {
 	})
 }
 
-// reopenAll lets the master and its replicas accept writes again.
+// unblockAll lets the master and its replicas accept writes again.
 func (m *sourceMaster) unblockAll() error { return errors.Join(m.unblockWrites(), m.unblockReplicas()) }
 
-// shutdownAdvice tells the user what could still make the source accept writes after a switch.
+// shutdownAdvice explains what could still make the source accept writes after a switch.
 func (all sourceMasters) shutdownAdvice() string {
 	var blocked, open []string
 	monitored := false
@@ -303,5 +301,5 @@ func (all sourceMasters) shutdownAdvice() string {
 	if monitored {
 		advice += "\nStop the Sentinels first, before you shut down the source, or they will promote a replica."
 	}
-	return advice + "\nA restart of a source server lifts its write block, so do not let one start again."
+	return advice + "\nRestarting a source server lifts its write block, so make sure that none is restarted."
 }

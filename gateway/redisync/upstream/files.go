@@ -17,32 +17,34 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// uploadIdle is how long a client that sends files may be silent.
+// uploadIdleTimeout is the longest allowed pause in an upload.
 const uploadIdleTimeout = time.Minute
 
-// loadPoll is how long a client that has sent all of its files waits for the job, before it is told how far that is.
+// loadPollInterval is how long a client that has finished uploading waits for the job before it gets a progress report.
 const loadPollInterval = 250 * time.Millisecond
 
-var errUploadTimeout = errors.New("the client that was sending files has gone")
+var errUploadTimeout = errors.New("the client stopped sending files")
 
-// maxFileList is how many bytes the list of files at the start of an upload may have.
+// maxFileList is the maximum size in bytes of the file list at the start of an upload.
 const maxFileList = 1 << 20
 
 // File describes one file of an upload.
 type File struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// MayBeEmpty is set for a part of a multi-part AOF, which has no commands if nothing was written in its time.
+	// MayBeEmpty is set for a part of a multi-part AOF, which has no commands if nothing was written while it was
+	// current.
 	MayBeEmpty bool `json:"may_be_empty,omitempty"`
 }
 
-// upload is what a client sends: one line with a JSON array of File, and then the contents of those files.
+// upload is the stream that a client sends: one line with a JSON array of File, followed by the contents of those
+// files.
 type upload struct {
 	ctx     context.Context
-	chunks  chan []byte // an empty one is the end
+	chunks  chan []byte // an empty chunk marks the end
 	rest    []byte
 	ended   bool
-	sentAll atomic.Bool // the client has sent the end
+	sentAll atomic.Bool // the client has sent the end marker
 }
 
 // Read implements io.Reader.
@@ -65,15 +67,15 @@ func (u *upload) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// receive gives the job the next bytes of its files. After the last, which are none, it waits for the job's end, but
-// at most for loadPoll. The client repeats that until the job is done.
+// receive passes the next chunk of an upload to the job. An empty chunk marks the end, and makes receive wait up to
+// loadPollInterval for the job to finish. The client repeats the empty chunk until the job is done.
 func (im *Importer) receive(chunk []byte) (Status, error) {
 	j, err := im.currentJob()
 	if err != nil {
-		j = im.job.Load() // it may have failed since the last bytes
+		j = im.job.Load() // the job may have failed since the last chunk
 	}
 	if j == nil || j.upload == nil || len(chunk) > 0 && j.upload.sentAll.Load() {
-		return Status{}, errors.New("this node expects no files")
+		return Status{}, errors.New("no file import is in progress on this node")
 	}
 	if len(chunk) > 0 || !j.upload.sentAll.Swap(true) {
 		select {
@@ -94,20 +96,20 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 	return st, nil
 }
 
-// readFiles replaces the cluster's keys by those of the upload, and opens the cluster again.
+// readFiles replaces the cluster's keys with those in the upload, and then makes the cluster writable again.
 func (j *job) readFiles() error {
 	err := j.replaceByUpload()
-	node := j.Importer.ctx // the job's own context ends with the setting
+	node := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
 	if inactiveErr := j.checkActive(node); inactiveErr != nil {
 		return cmp.Or(err, inactiveErr)
 	}
 	switch m := j.Importer.master(); {
 	case err == nil:
-	case m != nil && m.State == session.UpstreamLoading: // a part of the data must not pass for all of it
+	case m != nil && m.State == session.UpstreamLoading: // partial data must not be mistaken for a complete import
 		if failed := j.flushAll(nil); failed != nil {
 			return errors.Join(err, failed)
 		}
-		err = fmt.Errorf("%w; the cluster is empty now", err)
+		err = fmt.Errorf("%w; the cluster is now empty", err)
 	default:
 		err = fmt.Errorf("%w; the cluster's data is unchanged", err)
 	}
@@ -138,7 +140,7 @@ func (j *job) replaceByUpload() error {
 	return j.replaceData(j.ctx, []*stagedData{files}, func() error { return readUpload(to, files.replay(), loadRDB, apply) })
 }
 
-// IsRDB tells by its first bytes whether a file is an RDB file, or an AOF that begins with one.
+// IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.
 func IsRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
@@ -164,7 +166,7 @@ func readUpload(
 		case err != nil:
 			return fmt.Errorf("%s: %w", f.Name, err)
 		case content.N != 0:
-			return fmt.Errorf("%s became shorter while it was read", f.Name)
+			return fmt.Errorf("%s was truncated while it was being read", f.Name)
 		case r.snapshots+r.writes == before && !f.MayBeEmpty:
 			return fmt.Errorf("%s is neither an RDB file nor an AOF with a complete write", f.Name)
 		}
@@ -178,13 +180,13 @@ func readUpload(
 	return nil
 }
 
-// uploadReader reads the files of an upload, each on its own, so that no file can complete a command of another.
+// uploadReader reads each file of an upload separately, so that one file cannot complete a command from another.
 type uploadReader struct {
 	to      *applier
 	readRDB func(io.Reader) (*rdb.Summary, error)
 	apply   func(*batch) error
 
-	snapshots, writes int // how many have been read so far
+	snapshots, writes int // the number read so far
 }
 
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
@@ -228,7 +230,7 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
-			r.to.job.updateStatus(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
+			r.to.job.updateStatus(func(s *Status) { s.Note = "The AOF ends with an incomplete command or transaction, which was skipped." })
 			return nil
 		}
 	}

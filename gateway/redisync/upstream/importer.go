@@ -23,36 +23,38 @@ import (
 )
 
 const (
-	// catalogWait is how long the catalog and the nodes have to take a setting: longer than an election takes.
+	// catalogTimeout is how long the catalog and the nodes have to apply a setting. It is longer than a leader
+	// election.
 	catalogTimeout = 15 * time.Second
-	// rollbackWait is how long a request to stop waits for the node that runs the import to restore the previous data.
+	// rollbackTimeout is how long a stop request waits for the node that runs the import to restore the previous data.
 	rollbackTimeout = 10 * time.Minute
-	// lookAgain is the pause between two looks at something that is about to happen.
+	// pollInterval is how often waitUntil checks its condition.
 	pollInterval = time.Millisecond
 )
 
-// Node is what an Importer needs of its node.
+// Node holds the dependencies of an Importer.
 type Node struct {
 	Server    *session.Server
 	Snapshots *snapshot.Service
 	Log       *slog.Logger
-	// Connect returns a connection within the process, whose other end open opens.
+	// Connect returns an in-process connection whose server end is opened with open.
 	Connect func(open eventloop.Opener) (net.Conn, error)
 }
 
-// Importer runs the job that the cluster's settings give its node, if any, and steers those of other nodes.
+// Importer runs the job that the cluster's settings assign to this node, if any, and forwards requests to jobs on other
+// nodes.
 type Importer struct {
 	Node
-	ctx        context.Context // ends with the node
+	ctx        context.Context // cancelled when the node stops
 	cancel     context.CancelFunc
 	changed    chan struct{}
 	running    sync.WaitGroup
-	job        atomic.Pointer[job] // the last one
-	lastMaster *session.Upstream   // as of the last Changed
+	job        atomic.Pointer[job] // the most recent job
+	lastMaster *session.Upstream   // the source as of the last call to Changed
 	events     eventQueue
 }
 
-// New returns the Importer of a node whose streams to other nodes are not open yet. Stop must follow.
+// New returns the Importer of a node whose peer connections are not open yet. The caller must call Stop.
 func New(n Node) *Importer {
 	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
@@ -61,7 +63,7 @@ func New(n Node) *Importer {
 	return im
 }
 
-// Start makes the Importer obey the settings, once the node serves.
+// Start makes the Importer act on the cluster's settings. Call it once the node is serving.
 func (im *Importer) Start() {
 	im.running.Go(func() {
 		for im.ctx.Err() == nil {
@@ -74,13 +76,13 @@ func (im *Importer) Start() {
 	})
 }
 
-// Stop ends the job. The cluster's settings stay, so the node's next process begins it again.
+// Stop stops the job. The cluster's settings are unchanged, so the job starts again when the node restarts.
 func (im *Importer) Stop() {
 	im.cancel()
 	im.running.Wait()
 }
 
-// Changed tells that settings have changed. It does not block, and calls must not overlap.
+// Changed notifies the Importer that settings have changed. It does not block, and calls must not overlap.
 func (im *Importer) Changed() {
 	m := im.master()
 	if m != nil && (im.lastMaster == nil || m.State == session.UpstreamLoading) {
@@ -123,9 +125,9 @@ func (im *Importer) reconcile() {
 	}
 }
 
-// set changes a setting of the cluster, and returns when all nodes that are up obey it.
+// setClusterSetting changes a cluster setting, and returns when all nodes that are up have applied it.
 func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout, errors.New("not all nodes answer: see `troupe cluster status`"))
+	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout, errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
 	catalog, ok := im.Server.Cluster.(session.ClusterSettings)
 	if !ok {
@@ -143,8 +145,8 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 	})
 }
 
-// follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
-// client describes who asked for it.
+// follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
+// files. requestedBy describes the client.
 func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	d := im.Server.Env.Topology.Load()
 	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
@@ -153,7 +155,7 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	m := session.Upstream{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: requestedBy}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
-		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has checked it
+		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it
 	}
 	text, err := json.Marshal(m)
 	if err != nil {
@@ -162,13 +164,13 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	return im.setMaster(string(text))
 }
 
-// replace ends the present job, and then sets what the cluster follows; "": nothing.
+// setMaster stops the current job and then sets the cluster's source. An empty string clears it.
 func (im *Importer) setMaster(master string) error {
 	if im.master() == nil && master == "" {
 		return nil
 	}
-	// A node that does not answer stops when it learns of the setting, or its lease ends. But one that is stopped while
-	// it loads restores the previous data first, which can take longer than a peer waits for an answer.
+	// An unresponsive node stops its job when it learns of the new setting or when its lease expires. However, a job
+	// that is stopped while loading first restores the previous data, which can outlast the timeout of a peer request.
 	ctx, cancel := context.WithTimeout(im.ctx, rollbackTimeout)
 	defer cancel()
 	_ = waitUntil(ctx, func() bool {
@@ -179,7 +181,7 @@ func (im *Importer) setMaster(master string) error {
 	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }
 
-// until waits until ready is true.
+// waitUntil polls until ready returns true or ctx is done.
 func waitUntil(ctx context.Context, ready func() bool) error {
 	for !ready() {
 		if err := sleep(ctx, pollInterval); err != nil {

@@ -13,19 +13,20 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// survey is what was found out about a source.
+// sourceInfo is the result of inspecting a source.
 type sourceInfo struct {
 	Source
-	layout string // of a Redis Cluster, see server.layout; "": it is none
-	// troupe tells that it is a Troupe, whose streams have offsets of their own.
+	layout string // the slot layout of a Redis Cluster, or ""; see sourceConn.layout
+	// isTroupe is set if the source is a Troupe cluster, where each stream has its own offsets.
 	isTroupe bool
-	// replicas are those of a source that is not a Redis Cluster.
+	// replicas lists the replicas of a source that is not a Redis Cluster.
 	replicas []string
 }
 
-var errResharding = errors.New("slots of the source are changing their masters")
+var errResharding = errors.New("the source is migrating slots between masters")
 
-// look asks a source about itself. others are servers of it that are asked if its own address does not answer.
+// inspect queries a source about itself. others lists further servers of the source to try if its own address does not
+// respond.
 func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
@@ -37,7 +38,7 @@ func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, err
 		return nil, err
 	}
 	info, err := s.info("all")
-	if err != nil && !isErrorReply(err) { // a user that is made for replicas may not be allowed to ask
+	if err != nil && !isErrorReply(err) { // a replication-only user may not be allowed to run INFO
 		return nil, err
 	}
 	v := &sourceInfo{Source: Source{Address: o.url.Host}, isTroupe: info["troupe_version"] != ""}
@@ -72,7 +73,8 @@ func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, err
 	return v, nil
 }
 
-// sentinelError refuses a Sentinel as a source, and names the masters that its reply to INFO lists.
+// sentinelError returns the error for a source that is a Sentinel. It names the masters in the Sentinel's reply to
+// INFO.
 func sentinelError(addr string, info map[string]string) error {
 	var masters []string
 	for i := 0; info["master"+strconv.Itoa(i)] != ""; i++ {
@@ -83,11 +85,11 @@ func sentinelError(addr string, info map[string]string) error {
 		}
 		masters = append(masters, fmt.Sprintf("%s at redis://%s", master["name"], nodeAddress(master["address"])))
 	}
-	return fatalError{fmt.Errorf("%s is a Sentinel, which has no data: import from a master instead. It monitors %s",
+	return fatalError{fmt.Errorf("%s is a Sentinel, which has no data; import from a master instead. It monitors %s",
 		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
 }
 
-// add adds what INFO says of a master.
+// add adds the totals from one master's INFO.
 func (v *sourceInfo) add(info map[string]string, table *command.Table) {
 	for name, value := range info {
 		var n int64
@@ -121,13 +123,13 @@ func parseInfo(text string) map[string]string {
 	return fields
 }
 
-// position is a place in a server's replication stream.
+// position is a position in a server's replication stream.
 type position struct {
 	id     string
 	offset int64
 }
 
-// position returns how far the server's stream is, and whether the server is a master.
+// position returns the server's current replication position, and whether it is a master.
 func (s *sourceConn) position() (at position, master bool, err error) {
 	info, err := s.info("replication")
 	if err != nil {
@@ -136,16 +138,16 @@ func (s *sourceConn) position() (at position, master bool, err error) {
 	return parsePosition(info)
 }
 
-// parsePosition is position for a reply to INFO.
+// parsePosition extracts the replication position and the role from a reply to INFO.
 func parsePosition(info map[string]string) (at position, master bool, err error) {
 	at.id = info["master_replid"]
 	at.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
 	return at, info["role"] == "master", err
 }
 
-// layout returns which master of a Redis Cluster has which slots, and the masters' addresses. While a slot of this server is on
-// its way the error is errResharding: the streams of two masters are in no order, so a key that goes from one to the other
-// could be deleted here after it has arrived.
+// layout returns the assignment of slots to the masters of a Redis Cluster, and the masters' addresses. It returns
+// errResharding while this server is migrating a slot. The streams of two masters are not ordered relative to each
+// other, so a migrating key could be deleted here after it has arrived.
 func (s *sourceConn) layout() (layout string, masters []string, err error) {
 	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
 	text, err := s.do("CLUSTER", "NODES")
@@ -157,7 +159,8 @@ func (s *sourceConn) layout() (layout string, masters []string, err error) {
 		if len(columns) <= firstSlots {
 			continue
 		}
-		addr := cmp.Or(nodeAddress(columns[address]), s.addr) // a node that has met no other does not know its address
+		// A node that has never met another does not know its own address.
+		addr := cmp.Or(nodeAddress(columns[address]), s.addr)
 		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
 	}
 	if strings.Contains(layout, "[") || layout == "" {
@@ -166,7 +169,7 @@ func (s *sourceConn) layout() (layout string, masters []string, err error) {
 	return layout, masters, nil
 }
 
-// nodeAddress returns the client address in a column of CLUSTER NODES, or "" if that has no host.
+// nodeAddress returns the client address in a column of CLUSTER NODES, or "" if the column has no host.
 func nodeAddress(column string) string {
 	addr, _, _ := strings.Cut(column, "@")
 	if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
@@ -191,7 +194,7 @@ func (s *sourceConn) checkMigration() error {
 	return nil
 }
 
-// hasLayout returns errResharding if the server sees another layout, or is migrating slots.
+// verifyLayout returns errResharding if the server reports a different layout or is migrating slots.
 func (s *sourceConn) verifyLayout(layout string) error {
 	if layout == "" {
 		return nil

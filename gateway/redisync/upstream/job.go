@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// firstRetry and lastRetry are the shortest and the longest pause before a source is tried again.
+// minRetryDelay and maxRetryDelay bound the backoff before reconnecting to a source.
 const (
 	minRetryDelay = 50 * time.Millisecond
 	maxRetryDelay = 2 * time.Second
@@ -19,7 +19,7 @@ const (
 
 var errStopped = errors.New("the import was stopped")
 
-// fatal is an error that would come again, so the job does not try.
+// fatalError is an error that would recur, so the job does not retry.
 type fatalError struct{ error }
 
 // job is one import.
@@ -29,9 +29,9 @@ type job struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
-	upload  *upload                 // nil: the source is a server
-	attempt atomic.Pointer[attempt] // nil: there is none just now
-	busy    sync.Mutex              // is held by a check or a switch
+	upload  *upload                 // nil if the source is a server
+	attempt atomic.Pointer[attempt] // nil between attempts
+	busy    sync.Mutex              // held by a check or a switch
 
 	failover failoverInfo
 
@@ -49,7 +49,7 @@ func newJob(im *Importer, m *session.Upstream) *job {
 	return j
 }
 
-// stop returns when the job changes nothing any more.
+// stop cancels the job and returns once it can make no more changes.
 func (j *job) stop() {
 	j.cancel(errStopped)
 	<-j.done
@@ -79,18 +79,18 @@ func (j *job) run() {
 		return
 	}
 	if j.ctx.Err() == nil {
-		j.Log.Error("the import has failed", "source", j.master.Address(), "why", err)
+		j.Log.Error("import failed", "source", j.master.Address(), "why", err)
 	}
 	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
 }
 
-// followSource makes one attempt after the other.
+// followSource makes attempts until the job is stopped or fails fatally.
 func (j *job) followSource() error {
 	u, err := ParseURL(j.master.URL)
 	if err != nil {
 		return err
 	}
-	j.publishLinkDown() // an earlier process may have had the link
+	j.publishLinkDown() // a previous incarnation may have left the link marked as up
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
 		err = j.runAttempt(newDialer(j.Server, u))
 		if j.ctx.Err() != nil {
@@ -106,25 +106,26 @@ func (j *job) followSource() error {
 	}
 }
 
-// disconnected tells all nodes that the link is not up any more. If that fails it is tried again after the next attempt.
+// publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
 func (j *job) publishLinkDown() {
 	if m := j.Importer.master(); m != nil && m.State == session.UpstreamUp {
 		_ = j.publish(j.ctx, session.UpstreamDown)
 	}
 }
 
-// interrupted notes why the job connects again.
+// recordInterruption records why the job is reconnecting.
 func (j *job) recordInterruption(err error) {
 	j.updateStatus(func(s *Status) {
 		if s.Problem != err.Error() {
-			j.Log.Warn("the import is interrupted", "source", s.Source.Address, "why", err)
+			j.Log.Warn("import interrupted", "source", s.Source.Address, "why", err)
 		}
 		s.Phase, s.Problem, s.Verified = Connecting, err.Error(), 0
 	})
 }
 
-// publish tells all nodes the state of the link. It fails unless the cluster still wants this job. The value is a new one each
-// time, so when this node has it, it also has all that the catalog said before: a node that starts with old settings does no harm.
+// publish announces the state of the link to all nodes. It fails if the job is no longer the cluster's current one. The
+// published value is unique each time, so once this node sees it, it has also seen all earlier catalog changes. A node
+// that starts with stale settings therefore does no harm.
 func (j *job) publish(ctx context.Context, state session.UpstreamState) error {
 	if err := j.checkActive(ctx); err != nil {
 		return err
@@ -135,7 +136,7 @@ func (j *job) publish(ctx context.Context, state session.UpstreamState) error {
 	return j.checkActive(ctx)
 }
 
-// wanted waits until the node is in touch with the catalog, and returns an error if the cluster has ended the job.
+// checkActive waits until the node is not fenced, and returns an error if the cluster has stopped or replaced the job.
 func (j *job) checkActive(ctx context.Context) error {
 	if err := waitUntil(ctx, func() bool { return !j.Server.Fenced() }); err != nil {
 		return err

@@ -16,32 +16,33 @@ import (
 )
 
 const (
-	// ackEvery is how often a master hears how far the link is. It begins its stream only after such a word.
+	// ackInterval is how often the link acknowledges its offset. A master starts streaming only after the first
+	// acknowledgement.
 	ackInterval = 100 * time.Millisecond
 	noLimit     = math.MaxInt64
 )
 
-var errBacklogLost = errors.New("the source does not have its stream from where the link broke (see repl-backlog-size there), so all keys are copied again")
+var errBacklogLost = errors.New("the source's backlog no longer covers the link's offset (see its repl-backlog-size), so a new full sync is needed")
 
-// link follows one master.
+// masterLink is the replication link to one upstream master.
 type masterLink struct {
 	*attempt
 	addr    string
 	applier *applier
 	staged  *stagedData // the master's snapshot
-	// server is the connection that brought the snapshot, and stream what follows the snapshot on it.
+	// server is the connection that delivered the snapshot, and stream is the data that follows the snapshot on it.
 	server        *sourceConn
 	stream        io.Reader
 	stopKeepAlive context.CancelFunc
 
-	id     atomic.Value // a string: the replication ID of its stream
-	offset atomic.Int64 // up to where that was carried out
-	limit  atomic.Int64 // the offset at which it waits, for a check
-	lag    atomic.Int64 // bytes
-	up     bool         // guarded by the attempt's mutex
+	id     atomic.Value // holds a string: the replication ID of the stream
+	offset atomic.Int64 // the offset up to which the stream has been applied
+	limit  atomic.Int64 // the offset at which a check holds the link
+	lag    atomic.Int64 // in bytes
+	up     bool         // guarded by attempt.mu
 }
 
-// receive asks the master for a snapshot, and stages and verifies it.
+// receive requests a snapshot from the master, and stages and verifies it.
 func (l *masterLink) receive() (err error) {
 	if l.staged, err = newStagedData(l.job); err != nil {
 		return err
@@ -60,8 +61,7 @@ func (l *masterLink) receive() (err error) {
 	}
 	var lost connError
 	if errors.As(err, &lost) {
-		return fmt.Errorf("%w before its snapshot was complete; its log has the reason, which is often a failed "+
-			"background save or the client-output-buffer-limit for replicas", lost)
+		return fmt.Errorf("%w before its snapshot was complete; see the source's log for the reason, which is often a failed background save or its client-output-buffer-limit for replicas", lost)
 	}
 	if err != nil {
 		return err
@@ -72,7 +72,8 @@ func (l *masterLink) receive() (err error) {
 	return nil
 }
 
-// checkLayout returns errResharding if slots have moved while the snapshots were taken, which may then overlap.
+// checkLayout returns errResharding if slots moved while the snapshots were being taken, because the snapshots may then
+// overlap.
 func (l *masterLink) checkLayout() error {
 	s, err := l.dialer.dial(l.ctx, l.addr)
 	if err != nil {
@@ -100,7 +101,7 @@ func (l *masterLink) close() {
 	}
 }
 
-// run follows the master's stream. It returns when the link cannot go on from where it is.
+// run follows the master's stream. It returns when the link cannot resume from its offset.
 func (l *masterLink) run() (err error) {
 	l.staged.close()
 	l.stopKeepAlive()
@@ -116,10 +117,11 @@ func (l *masterLink) run() (err error) {
 	return err
 }
 
-// leads tells whether this link brings the libraries of functions, which all masters of a Redis Cluster have.
+// isFirst reports whether this is the first link. All masters of a Redis Cluster have the same function libraries, so
+// only the first link imports them.
 func (l *masterLink) isFirst() bool { return l == l.links[0] }
 
-// resume connects again until the master answers.
+// resume reconnects until the master responds, and attempts a partial resync.
 func (l *masterLink) resume(why error) (*sourceConn, error) {
 	if err := l.setLinkState(l, why); err != nil {
 		return nil, err
@@ -145,7 +147,7 @@ func (l *masterLink) resume(why error) (*sourceConn, error) {
 	}
 }
 
-// follow carries out the master's stream.
+// follow applies the master's stream.
 func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 	ack := func() error { return s.send("REPLCONF", "ACK", strconv.FormatInt(l.offset.Load(), 10)) }
 	go func() {
@@ -167,14 +169,14 @@ func (l *masterLink) follow(s *sourceConn, in io.Reader) error {
 			return err
 		}
 		if ackRequested {
-			ackRequested, _ = false, ack() // the next read fails too
+			ackRequested, _ = false, ack() // if this fails, so does the next read
 		}
 	}
 }
 
-var errFlushed = errors.New("a master of the source has emptied its part, so all keys are copied again")
+var errFlushed = errors.New("one of the source's masters was flushed, so a new full sync is needed")
 
-// wants tells whether a command of the stream is to be carried out.
+// shouldApply reports whether a command from the stream must be executed.
 func (l *masterLink) shouldApply(name []byte) (bool, error) {
 	is := func(word string) bool { return engine.IsKeyword(name, word) }
 	switch {
@@ -193,7 +195,7 @@ func (l *masterLink) shouldApply(name []byte) (bool, error) {
 	return l.applier.checkAllowed(name)
 }
 
-// apply carries out a batch. It waits where that would pass the link's limit.
+// apply executes a batch. It waits whenever continuing would exceed the link's limit.
 func (l *masterLink) apply(b *batch) error {
 	from, done := l.offset.Load(), boundary{}
 	for rest := b.ends; len(rest) > 0; {

@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	// loaders is how many shards take keys at the same time, and loaderQueue how many batches may wait for each.
+	// loaders is the number of shards that are loaded concurrently, and loaderQueue is the number of batches that may
+	// be queued for each loader.
 	loaders     = 8
 	loaderQueue = 4
 )
 
-// Programs are the commands of this package that run as sagas.
+// Programs lists the commands of this package that run as sagas.
 var Programs = []saga.Command{{Spec: &bringSpec, Run: runBring, Dynamic: true}}
 
-// ~bring <shard> <operations> gives a shard keys of a snapshot. As a saga it finds the shard wherever that is, and the keys reach
-// the log and the copies as any change does.
+// bringSpec describes ~bring <shard> <operations>, which loads keys from a snapshot into a shard. Because it is a saga,
+// it reaches the shard on any node, and the keys are logged and replicated like any other change.
 var bringSpec = command.Spec{
 	Name: "~bring", Number: 596, Group: command.GroupServer, Arity: 3,
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
@@ -37,14 +38,14 @@ func runBring(t *saga.Tx) {
 	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
 }
 
-// rdbOptions returns how snapshots are read for this cluster.
+// rdbOptions returns the options for decoding a snapshot for this cluster.
 func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
 	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards), Shard: env.Slots.Shard, Emit: take}
 }
 
-// load adds the keys of a snapshot to the cluster and, with functions, its libraries. It selects the database in which the
-// commands behind the snapshot begin.
+// load adds the keys of a snapshot to the cluster, along with its function libraries if functions is set. It then
+// selects the database in which the commands after the snapshot start.
 func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.Summary, error) {
 	sum, err := loadKeys(ctx, to.job, in, true)
 	if err == nil && functions {
@@ -64,12 +65,12 @@ func (a *applier) addLibraries(codes []string) error {
 	return a.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(codes), []byte("REPLACE"))
 }
 
-// loadKeys adds the keys of an RDB file to the cluster. If incoming is set, the keys are the source's: they count as
-// progress and must fit into maxmemory.
+// loadKeys adds the keys of an RDB file to the cluster. If incoming is set, the keys come from the source: they count
+// as progress and must fit within maxmemory.
 func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Summary, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var queues [loaders]chan func() error // each shard's batches go through one, in their order
+	var queues [loaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
 	var all sync.WaitGroup
 	for i := range queues {
 		queues[i] = make(chan func() error, loaderQueue)
@@ -96,9 +97,9 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 	return sum, cmp.Or(context.Cause(ctx), err)
 }
 
-var errOutOfMemory = fatalError{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
+var errOutOfMemory = fatalError{errors.New("the data does not fit within maxmemory; raise it or add nodes, and import again")}
 
-// hasRoom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
+// hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
 	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
 		return srv.HasMemory(primary)
@@ -106,7 +107,7 @@ func hasHeadroom(srv *session.Server, shard int) bool {
 	return srv.CheckForwarded(command.DenyOOM) == ""
 }
 
-// give gives a shard operations. With mustFit it fails if the shard's node has reached maxmemory.
+// sendOps applies operations to a shard. If mustFit is set, it fails if the shard's primary has reached maxmemory.
 func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
 	if err := j.checkActive(ctx); err != nil {
 		return err
@@ -125,7 +126,7 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if log == nil {
 		return nil
 	}
-	last := log.Last() // as a client's reply would, the next batch waits for the disk and the copies
+	last := log.Last() // like a client's reply, the next batch waits for the disk and the replicas
 	log.Flush()
 	return waitUntil(ctx, func() bool { return log.Committed() >= last })
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// topic is that of questions about imports. Questions and answers are JSON.
+// topic is the peer topic for import requests. Requests and responses are JSON.
 const topic peer.Topic = 'Y'
 
-// What a node is asked for. All but askObeys are for the node that has the job, and words of TROUPE IMPORT too.
+// Operations in a peerRequest. All but opConfirmSetting go to the node that runs the job, and are also subcommands of
+// TROUPE IMPORT.
 const (
-	opConfirmSetting = "obeys" // that a setting has a value
+	opConfirmSetting = "obeys" // confirms that a setting has the given value
 	opStatus         = "status"
 	opCheck          = "check"
 	opSwitch         = "switch"
@@ -30,9 +31,9 @@ type peerResponse struct {
 	Error  string
 }
 
-var errNoImport = errors.New("the cluster follows no source: `troupe import redis://HOST:PORT` begins an import")
+var errNoImport = errors.New("no import is in progress; start one with `troupe import redis://HOST:PORT`")
 
-// ask asks the node that has the job.
+// callJobNode performs an operation on the node that runs the job.
 func (im *Importer) callJobNode(op string) (Status, error) {
 	switch m := im.master(); {
 	case m == nil && op == opStatus:
@@ -47,13 +48,13 @@ func (im *Importer) callJobNode(op string) (Status, error) {
 }
 
 func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, q peerRequest) (Status, error) {
-	text, _ := json.Marshal(q) // of strings
+	text, _ := json.Marshal(q) // cannot fail, because all fields are strings
 	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
 	if err != nil && q.What == opSwitch {
-		return Status{}, fmt.Errorf("the switch may or may not happen, as %w: `troupe import status` tells", err)
+		return Status{}, fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
 	if err != nil {
-		return Status{}, fmt.Errorf("the import stands still, as %w (number %d): start that node, or `troupe import stop` and begin again", err, node)
+		return Status{}, fmt.Errorf("the import is stalled, because %w (node %d); restart that node, or run `troupe import stop` and start over", err, node)
 	}
 	var a peerResponse
 	if err = json.Unmarshal(text, &a); err == nil && a.Error != "" {
@@ -62,11 +63,11 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, q 
 	return a.Status, err
 }
 
-// hear answers a question of another node. It is called on an event loop.
+// handlePeerMessage handles a request from another node. It is called on an event loop.
 func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, send func([]byte)) error {
 	var q peerRequest
 	if err := json.Unmarshal(content, &q); err != nil || send == nil {
-		return errors.New("malformed question about an import")
+		return errors.New("malformed import request")
 	}
 	go func() {
 		st, err := im.handleRequest(q)
@@ -74,7 +75,7 @@ func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, s
 		if err != nil {
 			a.Error = err.Error()
 		}
-		text, _ := json.Marshal(a) // of strings and finite numbers
+		text, _ := json.Marshal(a) // cannot fail, because all numbers are finite
 		send(text)
 	}()
 	return nil
@@ -83,7 +84,7 @@ func (im *Importer) handlePeerMessage(_ topology.MemberNumber, content []byte, s
 func (im *Importer) handleRequest(q peerRequest) (Status, error) {
 	if q.What == opConfirmSetting {
 		if q.Name != config.Upstream && q.Name != config.UpstreamState || im.Server.Config.Value(q.Name) != q.Value {
-			return Status{}, errors.New("not yet")
+			return Status{}, errors.New("setting not applied yet")
 		}
 		return Status{}, nil
 	}
@@ -102,7 +103,7 @@ func (im *Importer) handleRequest(q peerRequest) (Status, error) {
 	return j.currentStatus(), err
 }
 
-// present returns this node's job, which may just be beginning.
+// currentJob returns this node's job, and waits for it if it is just starting.
 func (im *Importer) currentJob() (j *job, err error) {
 	ours := false
 	err = waitUntil(im.ctx, func() bool {

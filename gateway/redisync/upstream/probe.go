@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	// pageElements and pageBytes are how much of a collection and of a string one probe reads. A HyperLogLog fits into
+	// pageElements and pageBytes are how much of a collection and of a string one probe reads. A HyperLogLog fits in
 	// one page.
 	pageElements = 256
 	pageBytes    = 64 << 10
-	// expiryTolerance is by how many milliseconds two remaining times may differ, if the source has no PEXPIRETIME.
+	// expiryTolerance is the allowed difference in milliseconds between two TTLs, if the source lacks PEXPIRETIME.
 	expiryTolerance = 5000
 )
 
 // The ways in which a key can differ.
 const (
-	diffMissing   = "is missing here"
-	diffExtra     = "is only here"
-	diffValue     = "has another value"
-	diffExpiry    = "expires at another time"
-	diffLibraries = "the libraries of functions differ"
+	diffMissing   = "is missing from the cluster"
+	diffExtra     = "exists only in the cluster"
+	diffValue     = "has a different value"
+	diffExpiry    = "has a different expiry"
+	diffLibraries = "the function libraries differ"
 )
 
-// probeKind says what a probe reads.
+// probeKind identifies what a probe reads.
 type probeKind int
 
 const (
@@ -48,7 +48,7 @@ const (
 	probeLibraries
 )
 
-// probeKinds has the first probe of the value for each reply of TYPE. Any other type counts as a difference.
+// probeKinds maps each reply of TYPE to the first probe of the value. Any other type counts as a difference.
 var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
 	"stream": probeStream,
@@ -58,17 +58,18 @@ var probeKinds = map[string]probeKind{
 type probe struct {
 	kind  probeKind
 	key   string
-	group string // of probePending
-	// cursor is where the page begins in a hash, a set or a stream, and lastID where a stream ended at its first probe.
+	group string // the consumer group, for probePending
+	// cursor is where the page starts in a hash, set or stream. lastID is the stream's last ID at the time of its first
+	// probe.
 	cursor, lastID string
-	// offset is where the page begins in a string, a list or a sorted set, and length how long that was at its first
-	// probe. Pages end at length and lastID, so that a check of a value that keeps growing ends too.
+	// offset is where the page starts in a string, list or sorted set, and length is the value's length at the time of
+	// its first probe. Paging stops at length and lastID, so that the check of a growing value terminates.
 	offset, length int64
 }
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// sourceRequests returns the commands that the source is sent. relative says that it lacks PEXPIRETIME.
+// sourceRequests returns the commands to send to the source. relative is set if the source lacks PEXPIRETIME.
 func (p probe) sourceRequests(relative bool) []request {
 	k, from, to, count := p.key, itoa(p.offset), itoa(p.offset+pageElements-1), itoa(pageElements)
 	switch p.kind {
@@ -98,8 +99,8 @@ func (p probe) sourceRequests(relative bool) []request {
 	}
 }
 
-// localRequests returns the commands that the cluster is sent, given the source's replies. The order of a hash or a
-// set differs between servers, so the cluster is asked for the elements that the source has returned.
+// localRequests returns the commands to send to the cluster, given the source's replies. The order of a hash or a set
+// differs between servers, so it looks up the elements that the source returned.
 func (p probe) localRequests(sourceReply []client.Value, relative bool) []request {
 	requests := p.sourceRequests(relative)
 	if p.kind != probeSet && p.kind != probeHash {
@@ -119,7 +120,7 @@ func (p probe) localRequests(sourceReply []client.Value, relative bool) []reques
 	return []request{requests[0], lookup}
 }
 
-// difference says how the replies of the source and of the cluster differ, or returns "" if they agree.
+// difference describes how the replies of the source and the cluster differ, or returns "" if they agree.
 func (p probe) difference(sourceReply, localReply []client.Value, relative bool) string {
 	switch {
 	case p.kind == probeKey:
@@ -128,7 +129,8 @@ func (p probe) difference(sourceReply, localReply []client.Value, relative bool)
 		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
 			return diffLibraries
 		}
-	case sourceReply[0].Kind == client.Error || localReply[0].Kind == client.Error: // the key was replaced after its type was read
+	case sourceReply[0].Kind == client.Error || localReply[0].Kind == client.Error:
+		// The key was replaced after its type was read.
 		if sourceReply[0].Kind != localReply[0].Kind {
 			return diffValue
 		}
@@ -148,11 +150,11 @@ func keyDifference(sourceReply, localReply []client.Value, relative bool) string
 	_, known := probeKinds[sourceType]
 	switch {
 	case sourceType == "none" && (localType == "none" || localExpiry >= 0 && localExpiry <= now):
-		return "" // the source hides a key that has expired, and the cluster keeps it until the source deletes it
+		return "" // the source hides an expired key, and the cluster keeps it until the source deletes it
 	case sourceType == "none":
 		return diffExtra
 	case !known:
-		return fmt.Sprintf("has the type %.40q, which cannot be compared", sourceType)
+		return fmt.Sprintf("has type %.40q, which cannot be compared", sourceType)
 	case localType == "none":
 		return diffMissing
 	case sourceType != localType:
@@ -199,7 +201,7 @@ func (p probe) hasAll(page, found []client.Value) bool {
 	return 2*len(found) == len(page)
 }
 
-// next returns the probes that follow from the source's replies.
+// next returns the follow-up probes, given the source's replies.
 func (p probe) next(sourceReply []client.Value) []probe {
 	more := false
 	switch p.kind {
@@ -258,7 +260,7 @@ func sameReply(a, b client.Value) bool {
 	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, sameReply)
 }
 
-// sameScores compares members and scores. Servers print the same score with different digits.
+// sameScores compares members and scores. It parses the scores, because servers format the same score differently.
 func sameScores(a, b []client.Value) bool {
 	if len(a) != len(b) || len(a)%2 != 0 {
 		return false
@@ -318,7 +320,8 @@ func sameHyperLogLog(sourceReply, localReply []client.Value) bool {
 	return a != nil && bytes.Equal(a, b)
 }
 
-// registers decodes a HyperLogLog, or returns nil if text is none. It deliberately does not use the data type's code.
+// registers decodes a HyperLogLog, or returns nil if text is not one. It deliberately does not use the data type's
+// code.
 func registers(text string) []byte {
 	const header, count, bits = 16, 1 << 14, 6
 	if len(text) < header || !strings.HasPrefix(text, "HYLL") {

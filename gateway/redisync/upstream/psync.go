@@ -15,47 +15,47 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// valkeyVersion is the newest Valkey whose snapshots can be read. Without it Valkey writes an old format, and closes the
-// connection without a reason when a key does not fit that format.
+// valkeyVersion is the newest Valkey version whose snapshots can be read. Unless it is announced, Valkey writes an old
+// format, and closes the connection without explanation when a key cannot be expressed in that format.
 const valkeyVersion = "9.1.0"
 
-// fromScratch is the position of a replica that has nothing.
+// noPosition is the position that requests a full sync.
 var noPosition = position{"?", -2}
 
-// noReplication matches the errors of a server that does not know PSYNC or forbids it. Other errors, such as LOADING,
-// NOMASTERLINK or a failed background save, are temporary.
+// noReplication matches the errors of a server that does not support PSYNC or forbids it. Other errors, such as
+// LOADING, NOMASTERLINK or a failed background save, are temporary.
 var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not (supported|allowed)|disabled)`)
 
-// psync connects to a master as a replica that has its stream up to a position. If the master cannot go on from there, full is
-// true, and a snapshot comes that is exact at the returned position.
+// psync connects to a master and requests its stream from a position. If the master cannot resume from there, full is
+// true, and the master sends a snapshot as of the returned position.
 func (o *dialer) psync(ctx context.Context, addr string, from position) (s *sourceConn, at position, full bool, err error) {
 	if s, err = o.dial(ctx, addr); err != nil {
 		return nil, at, false, err
 	}
-	// Old servers refuse options that they do not know, and a broken link shows with PSYNC.
-	// No listening-port is announced. Sentinel learns of replicas from the master's INFO, and would otherwise connect to
-	// the cluster and make it a replica again after the switch, which discards every write since then.
+	// Errors are ignored, because old servers reject unknown options and a broken link surfaces at PSYNC.
+	//
+	// No listening-port is announced. Sentinel learns of replicas from the master's INFO, and would otherwise connect
+	// to the cluster and make it a replica again after the switch, which would discard every write since then.
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
 	s.timeout = o.srv.Limits.Load().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if why := reply.Error(""); errors.As(err, &why) && noReplication.MatchString(string(why)) {
 		s.close()
-		return nil, at, false, fatalError{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF: "+
-			"allow them at the source, or import its RDB file", err)}
+		return nil, at, false, fatalError{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file", err)}
 	}
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && from != noPosition {
 		return s, position{cmp.Or(strings.TrimSpace(id), from.id), from.offset}, false, nil
 	}
 	if _, unread := fmt.Sscanf(text, "FULLRESYNC %s %d", &at.id, &at.offset); unread != nil {
 		s.close()
-		return nil, at, false, cmp.Or(err, fmt.Errorf("%s answers PSYNC with %.80q", addr, text))
+		return nil, at, false, cmp.Or(err, fmt.Errorf("%s replied to PSYNC with %.80q", addr, text))
 	}
 	return s, at, true, nil
 }
 
-// keepAlive sends empty lines until ctx ends, because a master drops a replica that is silent for repl-timeout. An
-// acknowledgement would be wrong before the snapshot has been loaded.
+// keepAlive sends empty lines until ctx is done, because a master drops a replica that sends nothing for repl-timeout.
+// An acknowledgement would be wrong before the snapshot has been loaded.
 func (s *sourceConn) keepAlive(ctx context.Context) {
 	for sleep(ctx, ackInterval) == nil {
 		if _, err := s.socket.Write([]byte{'\n'}); err != nil {
@@ -64,7 +64,7 @@ func (s *sourceConn) keepAlive(ctx context.Context) {
 	}
 }
 
-// snapshot waits for the master's snapshot, has read read it, and returns the stream behind it.
+// snapshot waits for the master's snapshot, passes it to read, and returns the stream that follows it.
 func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest io.Reader, err error) {
 	line, err := readLine(s.in)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	}
 	head := string(line)
 	if head[0] != '$' {
-		return nil, fmt.Errorf("%s sends no snapshot, but %.200q", s.addr, head)
+		return nil, fmt.Errorf("expected a snapshot from %s, got %.200q", s.addr, head)
 	}
 	sum, err := read(s.in)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 	}
 	rest = io.MultiReader(bytes.NewReader(sum.Rest), s.in)
 	end := "$" + strconv.FormatInt(sum.Bytes, 10)
-	if mark, marked := strings.CutPrefix(head, "$EOF:"); marked { // the master did not know the length before
+	if mark, marked := strings.CutPrefix(head, "$EOF:"); marked { // the master did not know the length in advance
 		again := make([]byte, len(mark))
 		if _, err := io.ReadFull(rest, again); err != nil {
 			return nil, err
@@ -88,7 +88,7 @@ func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest 
 		end = "$EOF:" + string(again)
 	}
 	if end != head {
-		return nil, fmt.Errorf("the snapshot of %s does not end where it should", s.addr)
+		return nil, fmt.Errorf("the snapshot from %s does not match its announced length or end marker", s.addr)
 	}
 	return rest, nil
 }

@@ -21,17 +21,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// The cluster's data is replaced in three steps. The replacement is received into temporary files and decoded to its
-// end, which changes nothing. Then a snapshot of the existing data is taken. Only then is the cluster emptied and
-// loaded. If that fails, for example because a command of an AOF fails, the snapshot is loaded back.
+// The cluster's data is replaced in three steps. First, the new data is received into temporary files and fully
+// decoded, which changes nothing. Second, a snapshot of the existing data is taken. Only then is the cluster emptied
+// and loaded. If that fails, for example because a command in an AOF fails, the snapshot is restored.
 
-// staged is replacement data in a temporary file.
+// stagedData is replacement data in a temporary file.
 type stagedData struct {
 	job     *job
 	file    *os.File
 	keys    int
-	memory  int64    // a low estimate of the bytes that this node's shards will take
-	modules []string // whose data outside of keys is left out
+	memory  int64    // a low estimate of the bytes that this node's shards will need
+	modules []string // modules whose data outside of keys is skipped
 	// valkeyOnly names the function libraries that seem to use Valkey's global "server".
 	valkeyOnly []string
 }
@@ -55,7 +55,7 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 // replay returns a reader of what was recorded.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
-// verify decodes an RDB file to its end and discards the keys.
+// verify decodes a whole RDB file and discards the keys.
 func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	srv := s.job.Server
 	o := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
@@ -80,14 +80,14 @@ func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	return sum, nil
 }
 
-// replaceData replaces all keys and function libraries by what fill loads from the verified parts. If it fails, the
-// cluster has its previous data, unless the error says otherwise.
+// replaceData replaces all keys and function libraries with what fill loads from the verified parts. If it fails, the
+// cluster keeps its previous data, unless the error says otherwise.
 func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() error) error {
 	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
 	if m := j.Importer.master(); m != nil && m.State == session.UpstreamLoading {
-		// An earlier attempt was cut short, so what the cluster has is not worth keeping.
+		// An earlier attempt was interrupted, so the current data is not worth keeping.
 		return j.flushAndLoad(ctx, fill)
 	}
 	previous, err := j.Snapshots.Take(ctx)
@@ -103,12 +103,12 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() 
 		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", failed)
 		return fmt.Errorf("%w; the previous data could not be restored: %v", err, failed)
 	}
-	j.Log.Warn("import failed, previous data restored", "source", j.master.Address(), "error", err)
+	j.Log.Warn("import failed; previous data restored", "source", j.master.Address(), "error", err)
 	j.updateStatus(func(s *Status) { s.Unchanged = unchanged })
 	return err
 }
 
-// admit refuses data that cannot fit into this node, and reports what will be left out.
+// checkStaged rejects data that cannot fit on this node, and reports what will be skipped.
 func (j *job) checkStaged(parts []*stagedData) error {
 	var keys int
 	var memory int64
@@ -127,10 +127,9 @@ func (j *job) checkStaged(parts []*stagedData) error {
 		})
 	}
 	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
-		j.Log.Warn("function libraries seem to use the global \"server\", which Troupe lacks", "libraries", names)
+		j.Log.Warn(`function libraries seem to use the global "server", which Troupe does not support`, "libraries", names)
 		j.updateStatus(func(s *Status) {
-			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe lacks; " +
-				"write `redis.` instead: " + names + "."
+			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe does not support; use `redis.` instead: " + names + "."
 		})
 	}
 	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
@@ -158,7 +157,7 @@ func (j *job) flushAndLoad(ctx context.Context, fill func() error) error {
 // file, or in two files or masters, because one value has then overwritten the other.
 func (j *job) confirmKeyCount() error {
 	loaded := j.currentStatus()
-	if loaded.Applied > 0 { // commands of an AOF have added and removed keys
+	if loaded.Applied > 0 { // AOF commands may have added and removed keys
 		return nil
 	}
 	conn, err := j.Connect(j.Server.UpstreamOpener("import:0"))
@@ -184,7 +183,7 @@ func (j *job) confirmKeyCount() error {
 	return nil
 }
 
-// empty removes all keys, and replaces the function libraries by the given ones.
+// flushAll deletes all keys and replaces the function libraries with the given ones.
 func (j *job) flushAll(libraries []string) error {
 	to, err := newApplier(j, "import:0")
 	if err != nil {
@@ -197,7 +196,7 @@ func (j *job) flushAll(libraries []string) error {
 	return to.addLibraries(libraries)
 }
 
-// rollBack loads the data that the cluster had. It uses the node's context, because it must also run when the job has
+// rollBack restores the cluster's previous data. It uses the node's context, because it must also run after the job has
 // been stopped.
 func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	ctx := j.Importer.ctx
@@ -214,7 +213,7 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 		_, err := previous.WriteRDB(ctx, out, snapshot.WriteOptions{})
 		out.CloseWithError(err)
 	}()
-	// The keys are not checked against maxmemory, because a full cache has as many as just exceed it.
+	// The keys are not checked against maxmemory, because a full cache slightly exceeds it.
 	_, err := loadKeys(ctx, j, in, false)
 	in.Close()
 	if <-written; err != nil {
@@ -223,7 +222,8 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	return j.publish(ctx, session.UpstreamDown)
 }
 
-// fatalIfMalformed marks an error as fatal if the input itself is at fault, and not the connection that carried it.
+// fatalIfMalformed marks an error as fatal if the input itself is at fault, as opposed to the connection that carried
+// it.
 func fatalIfMalformed(err error) error {
 	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &connError{}) {
 		return fatalError{err}

@@ -12,37 +12,38 @@ import (
 )
 
 const (
-	// catchUpWait is how long the links have to catch up, before the source is paused and again after.
+	// catchUpTimeout is how long the links have to catch up, both before and after the source is paused.
 	catchUpTimeout = 1500 * time.Millisecond
-	// closeEnough is in what time they must have caught up once before the source is paused.
+	// maxCatchUpTime is how quickly a link should catch up before the source is paused.
 	maxCatchUpTime = 20 * time.Millisecond
-	// shortPause is for how many milliseconds the source's writes are paused at first, so that they go on if this node dies.
-	// longPause is for a source that cannot be told to refuse them.
+	// shortPause is the initial write pause on the source, in milliseconds. It is short so that writes resume if this
+	// node dies. longPause is used for a source that cannot be configured to refuse writes.
 	shortPause = "5000"
 	longPause  = "86400000"
 )
 
-// ErrBehind tells that a switch has changed nothing, and may be tried again.
+// ErrBehind reports that the cluster was too far behind for a switch. Nothing was changed, and the switch may be
+// retried.
 var ErrBehind = errors.New("the cluster is too far behind the source for a switch")
 
-var errOtherStream = errors.New("the source has been restarted or replaced just now")
+var errOtherStream = errors.New("the source was just restarted or replaced")
 
-// closing are the settings with which a redis-server refuses all writes and keeps its keys.
+// writeBlockConfig holds the settings that make a redis-server refuse all writes while keeping its keys.
 var writeBlockConfig = [][2]string{{"min-replicas-max-lag", "10"}, {"min-replicas-to-write", "1000000"}}
 
-// oldMaster is a master of the source during a switch.
+// sourceMaster is one of the source's masters, during a switch.
 type sourceMaster struct {
 	*sourceConn
 	link        *masterLink
-	savedConfig []string // its values of closing; nil: they cannot be set
+	savedConfig []string // its original values of writeBlockConfig; nil if they cannot be set
 	paused      bool
 
 	replicas  []sourceReplica
 	monitored bool // by Sentinel
 }
 
-// switchOver makes the cluster take the source's place. The source stops taking writes, the links carry out what is left, and
-// the cluster takes writes. The source goes on refusing them, as they would be lost.
+// switchOver makes the cluster replace the source. The source stops accepting writes, the links apply the remaining
+// commands, and the cluster becomes writable. The source keeps refusing writes, because they would be lost.
 func (j *job) switchOver() error {
 	a, err := j.reserve()
 	if err != nil {
@@ -50,12 +51,11 @@ func (j *job) switchOver() error {
 	}
 	defer j.busy.Unlock()
 	if c := j.currentStatus().Check; c != nil && c.Differences > 0 {
-		return errors.New("the last check has found keys that differ: import again")
+		return errors.New("the last check found differing keys; run the import again")
 	}
 	for shard := range j.Server.Env.Shards {
 		if !hasHeadroom(j.Server, shard) {
-			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or refuse " +
-				"writes right after the switch: raise maxmemory or free some space, and switch again")
+			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or refuse writes right after the switch; raise maxmemory or free some space, and switch again")
 		}
 	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
@@ -70,25 +70,25 @@ func (j *job) switchOver() error {
 	began := time.Now()
 	if err := masters.stopWrites(); err != nil {
 		if unblockErr := masters.each((*sourceMaster).unblockAll); unblockErr != nil {
-			return fmt.Errorf("%v; and the source may still refuse writes, see min-replicas-to-write and CLIENT UNPAUSE there: %w", err, unblockErr)
+			return fmt.Errorf("%v; the source may still be refusing writes, so check its min-replicas-to-write and run CLIENT UNPAUSE on it: %w", err, unblockErr)
 		}
 		return err
 	}
 	j.stop()
 	if err := j.setClusterSetting(ctx, config.Upstream, ""); err != nil {
-		return fmt.Errorf("the cluster has all of the source, which takes no writes any more; `troupe import stop` opens it: %w", err)
+		return fmt.Errorf("the cluster has all the data and the source refuses writes, but the cluster is still read-only; run `troupe import stop` to make it writable: %w", err)
 	}
 	pause := time.Since(began)
-	note := "The source keeps its keys and refuses writes; CONFIG SET min-replicas-to-write 0 there ends that."
+	note := "The source keeps its keys and refuses writes. To undo that, run CONFIG SET min-replicas-to-write 0 on it."
 	for i := range masters {
 		if m := &masters[i]; m.savedConfig == nil {
-			note = "The source keeps its keys and holds writes back for a day; CLIENT UNPAUSE there ends that."
+			note = "The source keeps its keys and pauses writes for a day. To undo that, run CLIENT UNPAUSE on it."
 		} else if m.paused {
-			_, _ = m.do("CLIENT", "UNPAUSE") // else the pause ends by itself
+			_, _ = m.do("CLIENT", "UNPAUSE") // if this fails, the pause expires anyway
 		}
 	}
 	note += masters.shutdownAdvice()
-	j.Log.Info("the cluster has taken the source's place", "source", a.Address, "pause", pause)
+	j.Log.Info("import switch complete", "source", a.Address, "pause", pause)
 	j.updateStatus(func(s *Status) {
 		s.Phase, s.Problem, s.LagBytes, s.PauseMillis, s.Note = Done, "", 0, float64(pause.Microseconds())/1000, note
 	})
@@ -97,10 +97,10 @@ func (j *job) switchOver() error {
 
 type sourceMasters []sourceMaster
 
-// each calls f with all masters at the same time.
+// each calls f for all masters concurrently.
 func (all sourceMasters) each(f func(*sourceMaster) error) error { return concurrently(all, f) }
 
-// concurrently calls f with all elements at the same time, and returns the first error.
+// concurrently calls f for all elements concurrently, and returns the first error.
 func concurrently[T any](all []T, f func(*T) error) error {
 	errs := make([]error, len(all))
 	var calls sync.WaitGroup
@@ -111,8 +111,8 @@ func concurrently[T any](all []T, f func(*T) error) error {
 	return cmp.Or(errs...)
 }
 
-// close returns when the masters take no writes, and the cluster has all that they have taken. Clients get no error before
-// the switch is nearly certain.
+// stopWrites returns once the masters refuse writes and the cluster has applied all that they accepted. Writes are
+// paused first, so that clients see no errors until the switch is almost certain to succeed.
 func (all sourceMasters) stopWrites() error {
 	for _, step := range []func(*sourceMaster) error{
 		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp, (*sourceMaster).blockReplicas,
@@ -124,7 +124,7 @@ func (all sourceMasters) stopWrites() error {
 	return nil
 }
 
-// prepare connects, checks that no failover has replaced the master, and waits until the link is close behind it.
+// prepare connects, checks that no failover has replaced the master, and waits until the link has almost caught up.
 func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if m.sourceConn, err = m.link.dialer.dial(ctx, m.link.addr); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	}
 }
 
-// readClosing returns the server's values of closing, or nil if they cannot be set.
+// readWriteBlockConfig returns the server's values of writeBlockConfig, or nil if they cannot be set.
 func (s *sourceConn) readWriteBlockConfig() (values []string) {
 	for _, setting := range writeBlockConfig {
 		value, err := s.do("CONFIG", "GET", setting[0])
@@ -162,7 +162,8 @@ func (s *sourceConn) readWriteBlockConfig() (values []string) {
 	return values
 }
 
-// setClosing restores values that readClosing has returned. With nil it makes the server refuse writes.
+// setWriteBlockConfig restores the values that readWriteBlockConfig returned. If values is nil, it makes the server
+// refuse writes.
 func (s *sourceConn) setWriteBlockConfig(values []string) error {
 	for i, setting := range writeBlockConfig {
 		if values != nil {
@@ -175,15 +176,14 @@ func (s *sourceConn) setWriteBlockConfig(values []string) error {
 	return nil
 }
 
-// catchUp waits until the link has carried out all that the master has done so far.
+// catchUp waits until the link has applied everything that the master has executed so far.
 func (m *sourceMaster) catchUp() error {
 	l := m.link
 	switch at, master, err := m.position(); {
 	case err != nil:
 		return err
 	case !master:
-		return fmt.Errorf("%s is a replica, so writes cannot be stopped there: import again from its master, "+
-			"or stop them there and then run `troupe import stop`", m.addr)
+		return fmt.Errorf("%s is a replica, so writes cannot be stopped on it; import again from its master, or stop writes on the master and run `troupe import stop`", m.addr)
 	case at.id != l.id.Load():
 		return errOtherStream
 	default:
@@ -193,14 +193,14 @@ func (m *sourceMaster) catchUp() error {
 	}
 }
 
-// pause holds the master's writes back. Before Redis 6.2 that is not possible, and to refuse them must do.
+// pause pauses the master's writes. Before Redis 6.2 that is not possible, so refusing them has to suffice.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
 	if m.paused = err == nil; !isErrorReply(err) {
 		return err
 	}
 	if m.savedConfig == nil {
-		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET: stop its writers yourself, and then `troupe import stop`", m.addr)
+		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET; stop its writers yourself, and then run `troupe import stop`", m.addr)
 	}
 	return nil
 }
@@ -213,7 +213,8 @@ func (m *sourceMaster) blockWrites() error {
 	return err
 }
 
-// reopen lets the master take writes again. It connects anew, as the switch may have failed with its connection.
+// unblockWrites lets the master accept writes again. It uses a new connection, because a broken connection may be why
+// the switch failed.
 func (m *sourceMaster) unblockWrites() error {
 	s, err := m.link.dialer.dial(context.Background(), m.addr)
 	if err != nil {

@@ -5,11 +5,11 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// translate returns the Redis 7.0 command that has the same effect as a command that a newer server propagates, or nil
-// if the command is to be taken as it is.
+// translate returns the Redis 7.0 equivalent of a command that a newer server propagates, or nil if the command needs
+// no translation.
 //
 // Redis 8 propagates HINCRBYFLOAT as HSETEX key KEEPTTL FIELDS 1 field value. No field of the hash has an expiry,
-// because the import would have stopped at it, so that is HSET.
+// because the import would have stopped at one, so this is equivalent to HSET.
 func translate(args [][]byte) [][]byte {
 	if len(args) < 6 || !engine.IsKeyword(args[0], "HSETEX") {
 		return nil

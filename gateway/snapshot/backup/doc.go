@@ -1,3 +1,4 @@
-// Package backup keeps backups in a folder: one RDB file each, which a redis-server reads, and one index of them all. A file
-// counts once the index has it, so a backup that is broken off leaves the earlier ones as they are.
+// Package backup stores backups in a directory. Each backup is one RDB file that redis-server can read, and an index
+// lists them all. A file counts as a backup only once it is in the index, so an interrupted backup leaves the earlier
+// ones intact.
 package backup

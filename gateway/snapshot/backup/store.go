@@ -19,21 +19,21 @@ import (
 
 const (
 	indexName = "index.json"
-	// unfinished is the name of a file until it is durable.
+	// tempName is the name of a file until it is durable.
 	tempName = "unfinished"
 )
 
-// Entry is a backup in the index. Its JSON is for programs, so names stay.
+// Entry describes a backup in the index. Its JSON field names are a stable interface.
 type Entry struct {
 	File    string    `json:"file"`
 	Cluster string    `json:"cluster"`
-	Started time.Time `json:"began"` // it has all that was acknowledged by then
+	Started time.Time `json:"began"` // the backup includes every write acknowledged before this time
 	Keys    int64     `json:"keys"`
 	Bytes   int64     `json:"bytes"`
 	SHA256  string    `json:"sha256"`
 }
 
-// List returns the backups in a folder, the newest last.
+// List returns the backups in a directory, oldest first.
 func List(dir string) (all []Entry, err error) {
 	path := filepath.Join(dir, indexName)
 	b, err := os.ReadFile(path)
@@ -43,12 +43,12 @@ func List(dir string) (all []Entry, err error) {
 		return nil, err
 	}
 	if json.Unmarshal(b, &all) != nil || slices.ContainsFunc(all, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
-		return nil, fmt.Errorf("%s is no index of backups", path)
+		return nil, fmt.Errorf("%s is not a valid backup index", path)
 	}
 	return all, nil
 }
 
-// Check returns an error unless a folder has the backup's file as it was written.
+// Verify returns an error unless the backup's file in dir matches its recorded checksum.
 func (e *Entry) Verify(dir string) error {
 	f, err := os.Open(filepath.Join(dir, e.File))
 	if err != nil {
@@ -60,18 +60,18 @@ func (e *Entry) Verify(dir string) error {
 		return err
 	}
 	if hex.EncodeToString(sum.Sum(nil)) != e.SHA256 {
-		return fmt.Errorf("%s is damaged: its checksum is not that of the index", f.Name())
+		return fmt.Errorf("%s is corrupt: its checksum does not match the index", f.Name())
 	}
 	return nil
 }
 
-// Folder is one that this process writes backups to.
+// Store is a backup directory that this process has locked for writing.
 type Store struct {
 	fs      *vfs.OS
 	entries []Entry
 }
 
-// Open locks a folder, which it makes if there is none. Close must follow.
+// Open locks a backup directory, creating it if necessary. The caller must call Close.
 func Open(dir string) (*Store, error) {
 	fs, err := vfs.OpenOS(dir)
 	if err != nil {
@@ -84,10 +84,10 @@ func Open(dir string) (*Store, error) {
 	return &Store{fs, all}, nil
 }
 
-// Close unlocks the folder.
+// Close unlocks the directory.
 func (f *Store) Close() error { return f.fs.Close() }
 
-// Add adds an RDB file, unless that cannot be read to its end.
+// Add stores an RDB file as a new backup. It fails unless the whole file can be decoded.
 func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
 	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster, Started: started.UTC().Truncate(time.Millisecond)}
 	err := f.writeFile(e.File, func(w io.Writer) error {
@@ -107,7 +107,7 @@ func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, e
 	return e, f.writeIndex(append(f.entries, e))
 }
 
-// Keep removes all backups but the newest ones.
+// Prune removes all but the newest keep backups.
 func (f *Store) Prune(keep int) error {
 	old := f.entries[:max(0, len(f.entries)-keep)]
 	if err := f.writeIndex(f.entries[len(old):]); err != nil {
@@ -121,7 +121,7 @@ func (f *Store) Prune(keep int) error {
 	return nil
 }
 
-// index replaces the index.
+// writeIndex replaces the index.
 func (f *Store) writeIndex(all []Entry) error {
 	err := f.writeFile(indexName, func(w io.Writer) error {
 		out := json.NewEncoder(w)
@@ -134,7 +134,7 @@ func (f *Store) writeIndex(all []Entry) error {
 	return err
 }
 
-// write makes a durable file, or none.
+// writeFile creates a file atomically and durably.
 func (f *Store) writeFile(name string, fill func(io.Writer) error) error {
 	file, err := f.fs.Create(tempName)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// keys returns a keyspace of all slots with string keys.
+// keys returns a keyspace that covers all slots and holds the given string keys.
 func keys(names ...string) *keyspace.Keyspace {
 	ks := keyspace.New(0, 16384, 1)
 	for _, name := range names {
@@ -41,7 +41,7 @@ func written(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 	return file.Bytes()
 }
 
-// TestReadAllOrNothing: a file is read whole or not at all, wherever it ends, and no value is lost as its key is there twice.
+// Read rejects a file that is truncated anywhere, and one with a duplicate key, which would silently lose a value.
 func TestReadAllOrNothing(t *testing.T) {
 	whole := written(t, keys("a", "b"), keys("c"))
 	c, err := dump.Read(bytes.NewReader(whole), 16, engine.DefaultConfig())
@@ -51,15 +51,15 @@ func TestReadAllOrNothing(t *testing.T) {
 	c.Close()
 	for n := range whole {
 		if _, err := dump.Read(bytes.NewReader(whole[:n]), 16, engine.DefaultConfig()); err == nil {
-			t.Errorf("%d bytes of %d were read as a file", n, len(whole))
+			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(whole))
 		}
 	}
 	if _, err := dump.Read(bytes.NewReader(written(t, keys("a"), keys("a"))), 16, engine.DefaultConfig()); err == nil || !strings.Contains(err.Error(), "twice") {
-		t.Errorf("a key that is there twice: %v", err)
+		t.Errorf("duplicate key: %v", err)
 	}
 }
 
-// TestFileStays: a write that fails, or is not wanted any more, leaves the old file and nothing else.
+// A failed or cancelled write leaves the old file intact and no temporary file behind.
 func TestFailedWriteKeepsOldFile(t *testing.T) {
 	dir := t.TempDir()
 	f := dump.NewFile(dir, "dump.rdb")
@@ -74,17 +74,17 @@ func TestFailedWriteKeepsOldFile(t *testing.T) {
 	}
 	failed := errors.New("failed")
 	if _, err := f.Write(t.Context(), nil, text("second", failed)); !errors.Is(err, failed) {
-		t.Errorf("a write that fails: %v", err)
+		t.Errorf("failed write: %v", err)
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
 	if _, err := f.Write(ended, nil, text("third", nil)); !errors.Is(err, context.Canceled) {
-		t.Errorf("a write that is not wanted: %v", err)
+		t.Errorf("cancelled write: %v", err)
 	}
 	if got, err := os.ReadFile(filepath.Join(dir, "dump.rdb")); string(got) != "first" {
-		t.Errorf("the file has %q, %v", got, err)
+		t.Errorf("the file contains %q, %v", got, err)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("%d files are left", len(files))
+		t.Errorf("the directory has %d files, want 1", len(files))
 	}
 }

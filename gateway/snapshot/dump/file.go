@@ -15,25 +15,25 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// File is the file in which a node saves the keys of its cluster. It never replaces a file with data that the cluster
-// has not loaded. If such a file has the configured name, File uses the first free one of dump-1.rdb, dump-2.rdb and so
-// on. It is safe for concurrent use, except that calls of Write must not overlap.
+// File is the file in which a node saves the keys of its cluster. It never overwrites a file with data that the cluster
+// has not loaded. If such a file has the configured name, File uses the first free name among dump-1.rdb, dump-2.rdb
+// and so on. It is safe for concurrent use, except that calls to Write must not overlap.
 type File struct {
 	dir, name string
 
 	mu      sync.Mutex
 	written string            // the path of the last write
-	stored  map[string]Stored // caches describe, by path; it has at most maxNames entries
+	stored  map[string]Stored // results of describe, by path; at most maxNames entries
 }
 
 const (
-	// maxNames is how many names File tries.
+	// maxNames is the number of names that File tries.
 	maxNames = 1000
-	// tempPattern names a file that is being written. The writer holds a lock on it.
+	// tempPattern is the name pattern of a file that is being written. The writer holds a lock on the file.
 	tempPattern = "troupe-temp-*.rdb"
 )
 
-// NewFile returns the file of this name in a directory.
+// NewFile returns the File with the given name in dir.
 func NewFile(dir, name string) *File {
 	f := &File{dir: dir, name: name, stored: map[string]Stored{}}
 	f.written = f.path(0)
@@ -80,7 +80,7 @@ func (f *File) Exists() bool {
 	return err == nil
 }
 
-// Unloaded returns the snapshot files in the directory that hold data which did not go into the given lineage.
+// Unloaded returns the snapshot files in the directory that hold data that is not part of the given lineage.
 func (f *File) Unloaded(current Lineage) (found []Stored) {
 	for n := range maxNames {
 		s, err := f.inspect(f.path(n))
@@ -104,7 +104,7 @@ func (f *File) target(current Lineage) (string, error) {
 			return "", err
 		}
 	}
-	return "", fmt.Errorf("%s and the %d names after it are taken", f.path(0), maxNames)
+	return "", fmt.Errorf("%s and its %d alternative names are all in use", f.path(0), maxNames)
 }
 
 // Write saves what write produces, which is data with the given lineage. The old file stays until the new one is
@@ -114,9 +114,9 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	if err != nil {
 		return "", err
 	}
-	defer temp.Close()           // fill has synced it
-	defer os.Remove(temp.Name()) // it has another name by then, if all went well
-	_ = vfs.Lock(temp)           // Where files cannot be locked, RemoveAbandoned removes none.
+	defer temp.Close()           // writeAndSync has already synced it
+	defer os.Remove(temp.Name()) // does nothing after a successful rename
+	_ = vfs.Lock(temp)           // Without file locking, RemoveAbandoned removes nothing.
 	if err := errors.Join(writeAndSync(temp, write), ctx.Err()); err != nil {
 		return "", err
 	}
@@ -136,8 +136,8 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	return preserved, syncDir(f.dir)
 }
 
-// RemoveAbandoned removes the temporary files of saves that a crash has interrupted. It leaves those that another node
-// in the same directory is writing.
+// RemoveAbandoned removes the temporary files of saves that were interrupted by a crash. It skips files that another
+// node in the same directory is still writing.
 func (f *File) RemoveAbandoned() (err error) {
 	names, _ := fs.Glob(os.DirFS(f.dir), tempPattern) // The only error is a malformed pattern.
 	for _, name := range names {
@@ -153,10 +153,10 @@ func (f *File) RemoveAbandoned() (err error) {
 	return err
 }
 
-// Redis's files can be read by all users of the machine, as far as the process's mask lets them.
+// fileMode makes the file world-readable, as Redis's files are with the usual umask.
 const fileMode = 0o644
 
-// writeBuffer is about how many bytes are written at once.
+// writeBuffer is the size of the write buffer in bytes.
 const writeBuffer = 256 << 10
 
 func writeAndSync(f *os.File, write func(io.Writer) error) error {
@@ -173,7 +173,7 @@ func writeAndSync(f *os.File, write func(io.Writer) error) error {
 	return f.Sync()
 }
 
-// syncFolder makes the names in a folder safe.
+// syncDir makes the entries of a directory durable.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

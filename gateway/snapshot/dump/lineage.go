@@ -15,14 +15,15 @@ type Origin struct {
 }
 
 // Lineage is the history of a data set, oldest first: the snapshots that were loaded one after another to produce it,
-// followed by its own origin. Every node saves in its own directory, so a cluster leaves several files behind, and
-// their timestamps cannot tell an outdated file from one with data that was never loaded. Their lineages can.
+// followed by its own origin. Every node saves in its own directory, so a cluster leaves several files behind.
+// Timestamps cannot distinguish an outdated file from one with data that was never loaded, but lineages can.
 type Lineage []Origin
 
 const (
 	// lineageProperty is the auxiliary field of an RDB file that holds its lineage. Redis ignores it.
 	lineageProperty = "troupe-lineage"
-	// maxLineage is the number of origins that a lineage keeps. It fits the 1 KiB that rdb.Read keeps of a field.
+	// maxLineage is the number of origins that a lineage keeps. That many fit in the 1 KiB that rdb.Read retains of a
+	// field.
 	maxLineage = 24
 )
 

@@ -18,19 +18,19 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// ErrChanged: the file has changed while it was read.
-var ErrChanged = errors.New("it has changed meanwhile")
+// ErrChanged reports that the file changed while it was being read.
+var ErrChanged = errors.New("file changed while it was being read")
 
-var errDuplicateKey = errors.New("a key is there twice")
+var errDuplicateKey = errors.New("a key appears twice")
 
-// Content is what was read of a file.
+// Content is the data loaded from an RDB file.
 type Content struct {
 	*rdb.Summary
 	Shards  []*keyspace.Keyspace
 	Lineage Lineage // set by ReadFile
 }
 
-// Close gives up what was read.
+// Close releases the loaded keyspaces.
 func (c *Content) Close() {
 	for _, ks := range c.Shards {
 		if ks != nil {
@@ -39,8 +39,8 @@ func (c *Content) Close() {
 	}
 }
 
-// ReadFile reads the file whole, for a cluster with so many shards. progress, which may be nil, is told now and then
-// how much was read, in bytes, and of how much.
+// ReadFile loads the whole file for a cluster with the given number of shards. If progress is not nil, it is called
+// periodically with the bytes read so far and the file size.
 func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, progress func(read, of int64)) (*Content, error) {
 	in, err := os.Open(f.path(0))
 	if err != nil {
@@ -64,7 +64,7 @@ func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, pro
 	return c, nil
 }
 
-// meter ends the reading with its context, and tells how far it is.
+// progressReader reports its progress, and fails once its context is done.
 type progressReader struct {
 	io.Reader
 	ctx         context.Context
@@ -83,7 +83,7 @@ func (m *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Read reads an RDB file, for a cluster with so many shards.
+// Read loads an RDB file for a cluster with the given number of shards. The caller must close the result.
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
 	f, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
@@ -94,7 +94,7 @@ func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 		err = loadErr
 	}
 	if err == nil && keys != sum.Keys {
-		err = fmt.Errorf("%w: %d keys, %d of them different", errDuplicateKey, sum.Keys, keys)
+		err = fmt.Errorf("%w: %d keys, of which %d are distinct", errDuplicateKey, sum.Keys, keys)
 	}
 	if err != nil {
 		c.Close()
@@ -103,15 +103,15 @@ func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	return c, nil
 }
 
-// maxBatches is how many batches of operations may wait for a worker.
+// maxBatches is the number of operation batches that may be queued for a worker.
 const maxBatches = 16
 
-// filler carries out operations on the keyspaces, on several goroutines. Each shard belongs to one of them.
+// loader applies operations to the keyspaces on several goroutines. Each shard is assigned to one goroutine.
 type loader struct {
 	data        []*keyspace.Keyspace
 	imports     []*keyspace.Import
 	queues      []chan batch
-	freeBuffers chan []byte // memory for operations
+	freeBuffers chan []byte // recycled operation buffers
 	done        sync.WaitGroup
 
 	mu  sync.Mutex
@@ -144,7 +144,7 @@ func newLoader(shards int, cfg *engine.Config, now int64) *loader {
 	return f
 }
 
-// work carries out what comes through a queue. After an error it only empties that.
+// work applies the batches from a queue. After an error it only drains the queue.
 func (f *loader) work(queue chan batch) {
 	var err error
 	for b := range queue {
@@ -174,7 +174,7 @@ func (f *loader) firstError() error {
 	return f.err
 }
 
-// take takes operations for a shard.
+// enqueue queues operations for a shard and takes ownership of ops. It returns a recycled buffer, if one is available.
 func (f *loader) enqueue(shard int, ops []byte) (next []byte, err error) {
 	f.queues[shard%len(f.queues)] <- batch{shard, ops}
 	select {
@@ -184,7 +184,7 @@ func (f *loader) enqueue(shard int, ops []byte) (next []byte, err error) {
 	return next, f.firstError()
 }
 
-// finish waits for the end of the work, and returns how many keys there are.
+// finish waits for the workers and returns the total number of keys.
 func (f *loader) finish() (keys int, err error) {
 	for _, q := range f.queues {
 		close(q)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Reload writes a shard's keys as a file has them, and reads them again. It runs on the shard.
+// Reload encodes a shard's keys as RDB and loads them back. The caller must hold the shard's mailbox lock.
 func Reload(e *engine.Engine, index, shards int, cfg *engine.Config) error {
 	var file bytes.Buffer
 	w := NewWriter(&file, "", false)

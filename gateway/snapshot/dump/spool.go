@@ -14,14 +14,14 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Spool keeps copies of all shards in a temporary file, as operations for a keyspace.Import. So only one shard at a time takes
-// memory.
+// Spool stores the contents of all shards in a temporary file, as operations for a keyspace.Import, so that only one
+// shard at a time needs to be in memory.
 type Spool struct {
 	file *os.File
 
 	mu      sync.Mutex
 	size    int64
-	extents [][]extent // by shard
+	extents [][]extent // indexed by shard
 }
 
 type extent struct {
@@ -29,8 +29,8 @@ type extent struct {
 	length int
 }
 
-// TempFile returns a file that is gone when it is closed, or the process ends. It is in the folder dir or, if that takes none, in
-// the system's folder for temporary files.
+// TempFile returns an unlinked file, which disappears when it is closed or the process exits. The file is created in
+// dir, or in the system's temporary directory if that fails.
 func TempFile(dir string) (*os.File, error) {
 	const pattern = "troupe-snapshot-*"
 	f, err := os.CreateTemp(dir, pattern)
@@ -46,7 +46,7 @@ func TempFile(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// NewSpool returns an empty spool in a TempFile, for a cluster with so many shards.
+// NewSpool returns an empty spool, backed by a TempFile, for a cluster with the given number of shards.
 func NewSpool(dir string, shards int) (*Spool, error) {
 	f, err := TempFile(dir)
 	if err != nil {
@@ -55,12 +55,12 @@ func NewSpool(dir string, shards int) (*Spool, error) {
 	return &Spool{file: f, extents: make([][]extent, shards)}, nil
 }
 
-// Add adds operations of a shard. Any goroutine may call it.
+// Add appends operations for a shard. It is safe for concurrent use.
 func (s *Spool) Add(index int, ops []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if index >= len(s.extents) {
-		return fmt.Errorf("there is no shard %d", index)
+		return fmt.Errorf("no such shard: %d", index)
 	}
 	if _, err := s.file.WriteAt(ops, s.size); err != nil {
 		return err
@@ -70,15 +70,15 @@ func (s *Spool) Add(index int, ops []byte) error {
 	return nil
 }
 
-// Size returns how many bytes were added.
+// Size returns the number of bytes added.
 func (s *Spool) Size() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.size
 }
 
-// With calls f with the keys of a shard, after the last Add. They are valid during the call. Their time stands at 0, so that
-// none has expired.
+// WithShard rebuilds a shard's keyspace and passes it to f. It must not be called before the last Add. The keyspace is
+// valid only during the call, and its clock is 0 so that no key has expired.
 func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
 	first, count := topology.SlotRange(index, len(s.extents))
 	ks := keyspace.New(first, count, rand.Uint64())

@@ -20,11 +20,11 @@ type Stored struct {
 
 	stamp      string
 	lineage    Lineage // nil if the file cannot be read
-	fromTroupe bool    // a Troupe node has saved it
-	empty      bool    // it is a valid RDB file without keys and functions
+	fromTroupe bool    // saved by a Troupe node
+	empty      bool    // a valid RDB file without keys or functions
 }
 
-// stamp tells a file from other files, and from what it is after a change.
+// stamp returns a fingerprint that changes when the file is modified or replaced.
 func stamp(info fs.FileInfo) string {
 	return fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())
 }

@@ -2,17 +2,18 @@ package dump
 
 import "time"
 
-// Pace makes pauses in long work while the node has clients.
+// Throttle slows down background work while the node is serving commands.
 type Throttle struct {
-	CommandCount func() uint64 // how many commands the node has run
+	CommandCount func() uint64 // returns the number of commands that the node has run
 	lastCount    uint64
 	since        time.Time
 }
 
-// paceRest is how long a pause is, as a multiple of the work before it.
+// pauseFactor is the length of a pause, as a multiple of the work that preceded it.
 const pauseFactor = 3
 
-// Rest is called after each piece of the work, which should take less than a millisecond.
+// Pause sleeps if the node has served commands since the last call. Call it after each unit of work, which should take
+// less than a millisecond.
 func (p *Throttle) Pause() {
 	now := time.Now()
 	if load := p.CommandCount(); load != p.lastCount {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// scanBatch is how many keys are looked up at a time, and maxPiece about how many bytes are written at once.
+	// scanBatch is the number of keys scanned at a time, and maxChunk is roughly the number of bytes written at a time.
 	scanBatch = 128
 	maxChunk  = 64 << 10
 )
@@ -24,11 +24,11 @@ type Writer struct {
 	chunk   []byte
 	refs    []data.Ref
 	keys    int
-	// Rest, if not nil, is called after each piece.
+	// AfterChunk, if not nil, is called after each chunk is written.
 	AfterChunk func()
 }
 
-// NewWriter begins a file with what Redis says of itself, and its version.
+// NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version.
 func NewWriter(out io.Writer, version string, compress bool) *Writer {
 	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress}}
 	w.file.Aux("redis-ver", version)
@@ -45,13 +45,13 @@ func (w *Writer) Lineage(l Lineage) {
 	}
 }
 
-// Libraries writes the code of libraries of functions. It must be called before Add.
+// Libraries writes the source code of the function libraries. It must be called before Add.
 func (w *Writer) Libraries(codes []string) { w.file.Libraries(codes) }
 
-// Keys returns how many keys were written.
+// Keys returns the number of keys written.
 func (w *Writer) Keys() int { return w.keys }
 
-// Add writes all keys of a keyspace, which must not change meanwhile, unless ctx ends.
+// Add writes all keys of a keyspace, which must not change during the call. It stops early if ctx is done.
 func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 	first, count, _ := ks.Params()
 	end := uint64(first+count) << data.ScanBits
@@ -103,5 +103,5 @@ func (w *Writer) flush() error {
 	return err
 }
 
-// Close ends the file.
+// Close writes the end of the RDB file.
 func (w *Writer) Close() error { return w.file.Close() }

@@ -6,17 +6,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Encode returns e's bytes.
+// Encode returns the wire encoding of e.
 func (e *CatalogEntry) Encode() []byte {
 	b, err := proto.Marshal(e)
 	if err != nil {
-		panic("proto: an entry of the catalog cannot be encoded: " + err.Error()) // no required fields, no strings
+		panic("proto: cannot encode catalog entry: " + err.Error()) // unreachable: no required or string fields
 	}
 	return b
 }
 
-// DecodeCatalogEntry reads what Encode has written. Bytes that are no entry are an
-// error.
+// DecodeCatalogEntry decodes the output of CatalogEntry.Encode. It returns an error if b is malformed.
 func DecodeCatalogEntry(b []byte) (*CatalogEntry, error) {
 	e := &CatalogEntry{}
 	if err := proto.Unmarshal(b, e); err != nil {
@@ -25,17 +24,16 @@ func DecodeCatalogEntry(b []byte) (*CatalogEntry, error) {
 	return e, nil
 }
 
-// Encode returns s's bytes, the same ones for the same state.
+// Encode returns the wire encoding of s. Equal snapshots produce identical bytes.
 func (s *CatalogSnapshot) Encode() []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	if err != nil {
-		panic("proto: a snapshot of the catalog cannot be encoded: " + err.Error()) // no required fields, no strings
+		panic("proto: cannot encode catalog snapshot: " + err.Error()) // unreachable: no required or string fields
 	}
 	return b
 }
 
-// DecodeCatalogSnapshot reads what Encode has written. Bytes that are no snapshot
-// are an error.
+// DecodeCatalogSnapshot decodes the output of CatalogSnapshot.Encode. It returns an error if b is malformed.
 func DecodeCatalogSnapshot(b []byte) (*CatalogSnapshot, error) {
 	s := &CatalogSnapshot{}
 	if err := proto.Unmarshal(b, s); err != nil {
@@ -44,5 +42,5 @@ func DecodeCatalogSnapshot(b []byte) (*CatalogSnapshot, error) {
 	return s, nil
 }
 
-// Size returns how many bytes the message takes when it is encoded.
+// Size returns the encoded size of f, in bytes.
 func (f *CatalogFunctions) Size() int { return proto.Size(f) }

@@ -8,16 +8,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// EnvelopeName is what an Envelope is called on the wire.
+// EnvelopeName is the full protobuf name of Envelope.
 const EnvelopeName = "troupe.v1.Envelope"
 
-var errEnvelope = errors.New("not an envelope")
+var errEnvelope = errors.New("malformed envelope")
 
-// Size returns how many bytes e takes on the wire.
+// Size returns the encoded size of e, in bytes.
 func (e *Envelope) Size() int { return proto.Size(e) }
 
-// CheckEnvelope tells whether b can be decoded as an Envelope, without decoding
-// it: what follows in another's code then cannot fail.
+// CheckEnvelope verifies that b is a valid Envelope without decoding it, so that Proto.Actor's own decoding cannot
+// fail.
 func CheckEnvelope(b []byte) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
@@ -38,5 +38,5 @@ func CheckEnvelope(b []byte) error {
 	return nil
 }
 
-// isText tells whether the field is a string.
+// isText reports whether field n of an Envelope is a string.
 func isText(n protowire.Number) bool { return n == 1 || n == 2 || n == 4 || n == 11 }

@@ -16,14 +16,14 @@ func full() *Envelope {
 func TestEnvelopeRoundTrip(t *testing.T) {
 	b, err := proto.Marshal(full())
 	if err != nil || len(b) != full().Size() {
-		t.Fatalf("%d bytes, %v; Size says %d", len(b), err, full().Size())
+		t.Fatalf("marshalled %d bytes, %v; Size() = %d", len(b), err, full().Size())
 	}
 	got := &Envelope{}
 	if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, full()) {
 		t.Errorf("%v, %v", got, err)
 	}
 	if name := proto.MessageName(got); name != EnvelopeName {
-		t.Errorf("the name is %s", name)
+		t.Errorf("message name is %s", name)
 	}
 }
 
@@ -31,12 +31,12 @@ func TestTextFields(t *testing.T) {
 	fields := (&Envelope{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		if f := fields.Get(i); (f.Kind() == protoreflect.StringKind) != isText(f.Number()) {
-			t.Errorf("%s: isText is %v", f.Name(), isText(f.Number()))
+			t.Errorf("%s: isText = %v", f.Name(), isText(f.Number()))
 		}
 	}
 }
 
-// TestCheckEnvelope: what passes the check can be decoded, and what is decoded passes.
+// TestCheckEnvelope verifies that CheckEnvelope accepts exactly the inputs that can be decoded.
 func TestCheckEnvelope(t *testing.T) {
 	whole, _ := proto.Marshal(full())
 	random := rand.New(rand.NewPCG(1, 2))
@@ -50,13 +50,13 @@ func TestCheckEnvelope(t *testing.T) {
 		}
 		check, decode := CheckEnvelope(b), proto.Unmarshal(b, &Envelope{})
 		if (check == nil) != (decode == nil) {
-			t.Fatalf("%d: %x: the check says %v, the decoder %v", i, b, check, decode)
+			t.Fatalf("%d: %x: CheckEnvelope returned %v, Unmarshal returned %v", i, b, check, decode)
 		}
 		if check != nil {
 			bad++
 		}
 	}
 	if bad < 10000 || bad > 190000 {
-		t.Errorf("only one kind of input: %d bad", bad)
+		t.Errorf("the inputs are not varied enough: %d were invalid", bad)
 	}
 }

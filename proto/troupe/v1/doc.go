@@ -1,2 +1,2 @@
-// Package troupev1 is version 1 of the messages.
+// Package troupev1 contains version 1 of Troupe's protobuf messages.
 package troupev1

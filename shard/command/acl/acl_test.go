@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// What rules mean is compared with a redis-server in bench/conformance. These tests are of the stored form.
+// These tests cover the stored form. The meaning of rules is compared with a redis-server in bench/conformance.
 
 func tableOf(t testing.TB, names ...string) *command.Table {
 	var specs []*command.Spec
@@ -33,7 +33,8 @@ func draftOf(t *testing.T, table *command.Table, s Stored) (*Users, *Draft) {
 	return users, users.Draft(RuleContext{Table: table})
 }
 
-// FuzzStored: whatever rules are accepted, all nodes read the same user from the catalog.
+// FuzzStored verifies that any accepted rules survive the round trip through the catalog, so that all nodes see the
+// same user.
 func FuzzStored(f *testing.F) {
 	for _, rules := range []string{"on,>p,~a*,&c,+@string,-get", "%R~*,%W~*,~", "(~a) +get|x),(),&", "~\xff\x85,+get|a\tb", "reset,nopass,+@all"} {
 		f.Add("u", rules)
@@ -41,7 +42,7 @@ func FuzzStored(f *testing.F) {
 	}
 	table := tableOf(f, "get", "strlen", "type")
 	f.Fuzz(func(t *testing.T, name, rules string) {
-		_, _ = Read(table, Stored{Text: rules}) // any text may come
+		_, _ = Read(table, Stored{Text: rules}) // must not panic on arbitrary text
 		_, d := draftOf(t, table, Stored{})
 		if d.Set(name, strings.Split(rules, ",")) != nil {
 			return
@@ -53,14 +54,14 @@ func FuzzStored(f *testing.F) {
 	})
 }
 
-// While a cluster is upgraded, an older node must not lose rules for commands that it does not know.
+// During a rolling upgrade, an older node must not drop rules for commands that it does not know.
 func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 	older, newer := tableOf(t, "get", "type"), tableOf(t, "get", "type", "new")
 	_, d := draftOf(t, newer, Stored{})
 	_ = d.Set("u", []string{"+@all", "-new"})
 	_, d = draftOf(t, older, d.Store("secret"))
 	if d.Set("other", nil) != nil || d.Set("u", []string{"on"}) == nil {
-		t.Error("the older node may change other users, and not this one")
+		t.Error("the older node must be able to change other users, but not this one")
 	}
 	users, _ := draftOf(t, newer, d.Store("secret"))
 	if u := users.Find("u"); u.MayRun(newer.ByFullName([]byte("new")), nil) || !u.MayRun(newer.ByFullName([]byte("get")), nil) {
@@ -68,11 +69,12 @@ func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 	}
 	users, err := Read(older, Stored{Text: "1 secret\n0\tdefault on nopass\t+@all only-on-sundays", Superseded: true})
 	if err == nil || users.NoAuthRequired() {
-		t.Errorf("a rule that is not understood: %v, %s", err, users.File())
+		t.Errorf("an invalid rule must disable its user: %v, %s", err, users.File())
 	}
 }
 
-// A node may miss the epoch in which a user was gone. Its clients must not become the next user of that name.
+// A node may skip the epoch in which a user did not exist. That user's clients must not inherit a new user with the
+// same name.
 func TestRecreatedUserIsDistinct(t *testing.T) {
 	table := tableOf(t, "get")
 	_, d := draftOf(t, table, Stored{})

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// Reason is what a user is denied. Where selectors have several reasons, the client hears the largest.
+// Reason is the reason why access is denied. If the selectors deny a command for different reasons, the client is given
+// the highest one.
 type Reason uint8
 
 // The reasons.
@@ -23,17 +24,17 @@ const (
 // String returns the reason as ACL LOG shows it.
 func (r Reason) String() string { return [...]string{"", "command", "key", "channel", "auth"}[r] }
 
-// maxObject is how many bytes of a key or channel a Denial has.
+// maxObject is the length in bytes to which a Denial truncates a key or channel.
 const maxObject = 1024
 
-// Denial is why a user may not run a command. The zero value allows it.
+// Denial explains why a user may not run a command. The zero value means that the command is allowed.
 type Denial struct {
 	Reason Reason
 	Object string // the full name of the command, the key or the channel
 }
 
-// Check tells whether the user may run a command. args are all of its words, as many as its arity admits. room is memory
-// for the positions of keys, which Check grows and the caller may keep for the next call.
+// Check returns why the user may not run a command, or the zero Denial if it is allowed. args is the whole command and
+// must satisfy its arity. scratch is a buffer for key positions, which Check grows as needed and the caller may reuse.
 func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPos) Denial {
 	*scratch = keysOf(info, args, (*scratch)[:0])
 	worst, at := DeniedCommand, 0
@@ -52,12 +53,14 @@ func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPo
 	return Denial{worst, string(args[at][:min(len(args[at]), maxObject)])}
 }
 
-// MayRun tells whether the user may run a command with some keys and channels. args may be of any number.
+// MayRun reports whether the user may run a command, without checking its keys or channels. args need not satisfy the
+// arity.
 func (u *User) MayRun(info *command.Info, args [][]byte) bool {
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayRun(info, args) })
 }
 
-// MayReadAllWith tells whether one selector allows both the command and to read every key. SORT needs that for BY and GET.
+// MayReadAllWith reports whether a single selector allows both the command and reading every key. SORT requires this
+// for BY and GET.
 func (u *User) MayReadAllWith(info *command.Info, args [][]byte) bool {
 	keys := keysOf(info, args, nil)
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool {
@@ -66,20 +69,20 @@ func (u *User) MayReadAllWith(info *command.Info, args [][]byte) bool {
 	})
 }
 
-// MayReadAll tells whether a selector allows to read every key.
+// MayReadAll reports whether some selector allows reading every key.
 func (u *User) MayReadAll() bool { return slices.ContainsFunc(u.Selectors, (*Selector).mayReadAll) }
 
-// MayRead tells whether a selector allows to read a key.
+// MayRead reports whether some selector allows reading key.
 func (u *User) MayRead(key []byte) bool {
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseKey(key, read) })
 }
 
-// MayListen tells whether a selector allows a channel, or a pattern of channels.
+// MayUseChannel reports whether some selector allows the given channel or channel pattern.
 func (u *User) MayUseChannel(name []byte, pattern bool) bool {
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })
 }
 
-// check returns what the selector denies, and the position of that key or channel.
+// check returns the reason why the selector denies a command, and the position of the offending key or channel.
 func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPos) (Reason, int) {
 	if !s.mayRun(info, args) {
 		return DeniedCommand, 0
@@ -131,7 +134,8 @@ func (s *Selector) mayReadAll() bool {
 	return s.allKeys || slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
 }
 
-// mayListen allows a pattern only if the selector has the very same one.
+// mayUseChannel reports whether the selector allows a channel or pattern. A pattern is allowed only if the selector has
+// an identical one.
 func (s *Selector) mayUseChannel(name []byte, pattern bool) bool {
 	return s.allChannels || slices.ContainsFunc(s.channels, func(c string) bool {
 		return pattern && c == string(name) || !pattern && glob.Match([]byte(c), name, false)
@@ -141,7 +145,7 @@ func (s *Selector) mayUseChannel(name []byte, pattern bool) bool {
 // keysOf appends the keys of a command. Key specs look for a keyword without parsing the options before it, so a client
 // can hide a key from them, as in GEORADIUS … STORE mine STORE yours. Such commands are parsed here as well.
 func keysOf(info *command.Info, args [][]byte, keys []command.KeyPos) []command.KeyPos {
-	keys, _ = command.Keys(info, args, keys) // with an error it returns all that the command could use
+	keys, _ = command.Keys(info, args, keys) // on error, it still returns all keys that the command could use
 	if info.KeyPos > 0 {
 		return keys
 	}
@@ -163,11 +167,11 @@ func keysOf(info *command.Info, args [][]byte, keys []command.KeyPos) []command.
 	return keys
 }
 
-// keyOptions are the commands that name keys among options which may come in any order.
+// keyOptions describes the commands whose keys appear among options that can come in any order.
 var keyOptions = map[string]struct {
 	first    int            // the position of the first option
-	keywords []string       // that keys follow
-	values   map[string]int // how many words follow other options, where these could look like a keyword
+	keywords []string       // options that are followed by keys
+	values   map[string]int // argument counts of other options whose values could be mistaken for a keyword
 }{
 	"georadius":         {first: 6, keywords: []string{"store", "storedist"}},
 	"georadiusbymember": {first: 5, keywords: []string{"store", "storedist"}},

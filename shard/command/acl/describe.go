@@ -7,13 +7,13 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Commands returns rules that give the selector's commands, separated by spaces.
+// Commands returns the rules for the selector's commands, separated by spaces.
 func (s *Selector) Commands() string { return s.commandRules }
 
 // Keys returns the rules for the selector's keys, separated by spaces.
 func (s *Selector) Keys() string { return s.keyRules("~") }
 
-// keyRules is Keys. star is what it writes before a pattern "*" that may be read and written.
+// keyRules implements Keys. star is the prefix for a "*" pattern with both read and write permission.
 func (s *Selector) keyRules(star string) string {
 	if s.allKeys {
 		return "~*"
@@ -40,9 +40,10 @@ func (s *Selector) Channels() string {
 	return "&" + strings.Join(s.channels, " &")
 }
 
-// rules returns rules that make an empty selector equal to this one.
+// rules returns the rules that turn an empty selector into s.
 func (s *Selector) rules() string {
-	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.commandRules} // no pattern could follow "~*"
+	// "~*" is avoided because no pattern may follow it.
+	parts := []string{s.keyRules("%RW~"), "resetchannels", s.Channels(), s.commandRules}
 	if s.allChannels {
 		parts[1] = ""
 	}
@@ -56,12 +57,12 @@ func sign(allowed bool) string {
 	return "-"
 }
 
-// describe finds few rules that give the selector's commands. Tools compare this text, so it is the one of Redis 7.0: all or
-// no commands, then the categories that come closest, then single commands.
+// describe computes a short list of rules that yields the selector's commands. Tools compare this text, so it matches
+// Redis 7.0: first +@all or -@all, then the closest categories, then individual commands.
 func (s *Selector) describe(table *command.Table) {
 	base := s.commands.hasFutureCommands()
 	rules := []string{sign(base) + "@all"}
-	var given commandSet // by the rules so far
+	var given commandSet // the commands allowed by the rules so far
 	if base {
 		given = allCommands
 	}
@@ -92,8 +93,8 @@ func (s *Selector) describe(table *command.Table) {
 	s.commandRules = strings.Join(rules, " ")
 }
 
-// closest looks at the categories in which most commands differ from base. It returns the one with the fewest that do
-// not, and of these the largest; -1 if there is none.
+// closestCategory considers the categories in which most commands differ from base, and returns the index of the one
+// with the fewest exceptions, preferring larger categories. It returns -1 if there is none.
 func closestCategory(categories [][]*command.Info, set *commandSet, base bool) int {
 	best, fewest := -1, 0
 	for i, list := range categories {

@@ -1,6 +1,7 @@
-// Package acl is Redis's access control: users, the rules that make them, and the check of a command against them.
+// Package acl implements Redis's access control lists: users, the rules that define them, and the permission check for
+// commands.
 //
-// A User and a set of Users never change. A change returns a new one, so any goroutine may read them without a lock.
-// The package has no clock, chance or files. Users have two forms as text: the one of ACL LIST and of an aclfile
-// (file.go), and the one that the catalog keeps (stored.go).
+// User and Users are immutable. A change produces a new value, so they can be read from any goroutine without locking.
+// The package uses no clock, randomness or files. Users have two text forms: the one used by ACL LIST and ACL files
+// (see User.Line), and the one kept in the catalog (see Stored).
 package acl

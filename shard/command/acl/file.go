@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// File returns the users as an aclfile has them.
+// File returns the users in ACL file format.
 func (us *Users) File() string { return file(us.byName) }
 
-// File returns the users of the draft as an aclfile has them.
+// File returns the draft's users in ACL file format.
 func (d *Draft) File() string { return file(d.byName) }
 
 func file(byName map[string]*User) string {
@@ -20,9 +20,9 @@ func file(byName map[string]*User) string {
 	return b.String()
 }
 
-// Load replaces all users by those of an aclfile. If that does not name the default user, it may do everything and has the
-// password of requirepass. The error tells of each wrong line, with the file's name, and shows no password.
-// Rules for commands of a newer Redis or Valkey are left out; see Skipped.
+// Load replaces all users with those in an ACL file. If the file does not define the default user, that user is
+// unrestricted and has the password of requirepass. The error lists every invalid line along with the file's name, and
+// never contains a password. Rules for commands of a newer Redis or Valkey are ignored; see Skipped.
 func (d *Draft) Load(name, text string) error {
 	clear(d.byName)
 	d.skipped = nil
@@ -44,7 +44,7 @@ func (d *Draft) Load(name, text string) error {
 	return nil
 }
 
-// loadLine adds the user of one line, or returns what is wrong with it.
+// loadLine adds the user defined by one line, or returns a description of the problem.
 func (d *Draft) loadLine(file string, number int, args []string) (problem string) {
 	at := fmt.Sprintf("%s:%d", file, number)
 	if args[0] != "user" || len(args) < 2 {
@@ -65,7 +65,7 @@ func (d *Draft) loadLine(file string, number int, args []string) (problem string
 	switch rule, err := d.applyRules(d.rules.newUser(name, d.base.Epoch+1), d.dropUnsupported(name, rules)); {
 	case errors.Is(err, errUnknown):
 		return fmt.Sprintf("%s: Error in applying operation '%s': %v.", at, rule, err)
-	case err != nil: // the rule may be a password
+	case err != nil: // do not echo the rule, which may be a password
 		return fmt.Sprintf("%s: %v.", at, err)
 	}
 	return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// ruleError is why a rule is refused, in Redis's words.
+// ruleError explains why a rule was rejected, using Redis's wording where it has one.
 type ruleError string
 
 func (e ruleError) Error() string { return string(e) }
@@ -26,19 +26,19 @@ const (
 		"Try 'resetchannels' to start with an empty list of channels"
 )
 
-// Selector is a set of commands, with the keys and channels that they may use. A user may run a command if one selector
-// allows all of it.
+// Selector is a set of commands, together with the keys and channels that they may use. A user may run a command if a
+// single selector allows the command and all of its keys and channels.
 type Selector struct {
 	commands     commandSet
-	firstArgs    map[int][]string // by command.Info.ID: the command is allowed with one of these as its first argument
+	firstArgs    map[int][]string // allowed first arguments, by command.Info.ID
 	keys         []keyPattern
 	channels     []string
 	allKeys      bool
 	allChannels  bool
-	commandRules string // what Commands returns
+	commandRules string // cached result of Commands
 }
 
-// permission is what may be done with a key.
+// permission is the set of operations allowed on a key.
 type permission uint8
 
 const (
@@ -51,7 +51,7 @@ type keyPattern struct {
 	perm permission
 }
 
-// commandSet has a bit for each command.Info.ID. The last word stands for the commands of later versions.
+// commandSet has one bit per command.Info.ID. The last element stands for commands that future versions add.
 type commandSet [(command.MaxNumber+1)/64 + 1]uint64
 
 var allCommands = func() (all commandSet) {
@@ -63,10 +63,10 @@ var allCommands = func() (all commandSet) {
 
 func (c *commandSet) has(info *command.Info) bool { return c[info.ID/64]&(1<<(info.ID%64)) != 0 }
 
-// hasLater tells whether the set began with all commands.
+// hasFutureCommands reports whether the set includes future commands, which it does if it was derived from +@all.
 func (c *commandSet) hasFutureCommands() bool { return c[len(c)-1] != 0 }
 
-// set adds or removes a command with its subcommands.
+// set adds or removes a command and its subcommands.
 func (c *commandSet) set(info *command.Info, allowed bool) {
 	if bit := uint64(1) << (info.ID % 64); allowed {
 		c[info.ID/64] |= bit
@@ -94,7 +94,7 @@ func (s *Selector) clone() *Selector {
 	return &c
 }
 
-// apply carries out one rule.
+// apply applies one rule.
 func (s *Selector) apply(table *command.Table, rule string) error {
 	switch strings.ToLower(rule) {
 	case "":
@@ -111,7 +111,7 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 		s.commands, s.firstArgs = allCommands, nil
 	case "nocommands", "-@all":
 		s.commands, s.firstArgs = commandSet{}, nil
-	case "alldbs": // Valkey writes this rule for every user. All users have all databases here.
+	case "alldbs": // Valkey writes this rule for every user. In Troupe, every user has access to all databases.
 	case "resetdbs":
 		return errDatabases
 	default:
@@ -131,7 +131,7 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 	return nil
 }
 
-// spaces separate rules, so no name or pattern may have one.
+// spaces holds the characters that separate rules, which names and patterns therefore must not contain.
 const spaces = " \t\n\v\f\r\x00"
 
 var permissions = map[string]permission{"": read | write, "%R": read, "%W": write, "%RW": read | write, "%WR": read | write}
@@ -172,7 +172,7 @@ func (s *Selector) addChannels(glob string) error {
 	return nil
 }
 
-// setCommands allows or forbids a command, a subcommand or, with "@", a category.
+// setCommands allows or denies a command, a subcommand or, if name starts with "@", a category.
 func (s *Selector) setCommands(table *command.Table, name string, allowed bool) error {
 	var list []*command.Info
 	if category, ok := strings.CutPrefix(name, "@"); ok {
@@ -192,7 +192,7 @@ func (s *Selector) setCommands(table *command.Table, name string, allowed bool) 
 	return nil
 }
 
-// addFirstArg carries out a rule such as +select|0.
+// addFirstArg applies a rule such as +select|0.
 func (s *Selector) addFirstArg(info *command.Info, arg string) error {
 	switch {
 	case info == nil:
@@ -207,7 +207,8 @@ func (s *Selector) addFirstArg(info *command.Info, arg string) error {
 		s.firstArgs = map[int][]string{}
 	}
 	if !s.hasFirstArg(info, arg) {
-		s.firstArgs[info.ID] = append(slices.Clip(s.firstArgs[info.ID]), arg) // the list may be an older user's too
+		// The slice may be shared with an older version of the user.
+		s.firstArgs[info.ID] = append(slices.Clip(s.firstArgs[info.ID]), arg)
 	}
 	return nil
 }

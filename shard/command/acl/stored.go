@@ -11,25 +11,28 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Stored is what a cluster keeps of its users. The zero value has the default user, who may do everything without a password.
+// Stored is the form in which the catalog stores users. The zero value contains only the default user, who is
+// unrestricted and needs no password.
 type Stored struct {
-	// Text has the epoch and the secret in its first line. Each further line is a user: Created, Login and the rules of each
-	// selector, separated by tabs. Unlike an aclfile it can hold every pattern.
+	// Text holds the epoch and the secret on its first line. Each further line describes a user: Created, LoginRules
+	// and the rules of each selector, separated by tabs. Unlike an ACL file, this format can represent every pattern.
 	Text string
-	// RequirePass is the default user's only password, "" for any, unless it is Superseded.
+	// RequirePass is the default user's only password, unless Superseded is set. If it is empty, any password is
+	// accepted.
 	RequirePass string
-	// Superseded tells that Text was changed after RequirePass.
+	// Superseded reports whether Text was changed more recently than RequirePass.
 	Superseded bool
 }
 
-// SameUsers reports whether s and other differ in nothing but their epoch.
+// SameUsers reports whether s and other are equal apart from their epoch.
 func (s Stored) SameUsers(other Stored) bool {
 	_, s.Text, _ = strings.Cut(s.Text, " ")
 	_, other.Text, _ = strings.Cut(other.Text, " ")
 	return s == other
 }
 
-// Store returns the users of the draft. random becomes their secret if they have none yet; it must have no spaces.
+// Store returns the draft's users in stored form. random becomes their secret if they have none yet, and must not
+// contain spaces.
 func (d *Draft) Store(random string) Stored {
 	b := fmt.Appendf(nil, "%d %s", d.base.Epoch+1, cmp.Or(d.base.secret, random))
 	for _, u := range sorted(d.byName) {
@@ -41,8 +44,8 @@ func (d *Draft) Store(random string) Stored {
 	return Stored{Text: string(b), RequirePass: d.base.RequirePass, Superseded: true}
 }
 
-// Read returns the users that are stored. If it cannot read one, that user is disabled and may do nothing, and the
-// error says so; the Users are valid in any case.
+// Read parses stored users. A user that cannot be parsed is disabled, loses all permissions and is named in the error.
+// The returned Users are valid even if there is an error.
 func Read(table *command.Table, s Stored) (*Users, error) {
 	us := &Users{Stored: s, Default: unrestricted(DefaultName), byName: map[string]*User{}}
 	var failed error
@@ -69,7 +72,7 @@ func disabled(name string) *User {
 	return &User{Name: name, Restricted: true, Selectors: []*Selector{{commandRules: "-@all"}}}
 }
 
-// withPassword gives a new user the password of requirepass, and returns it.
+// withPassword gives a newly created user the password of requirepass and returns the user.
 func withPassword(u *User, password string) *User {
 	if u.noPass, u.Passwords = password == "", nil; !u.noPass {
 		u.Passwords = []string{hash(password)}
@@ -77,7 +80,7 @@ func withPassword(u *User, password string) *User {
 	return u
 }
 
-// readUser reads a line of Stored.Text. With an error only the user's name is valid.
+// readUser parses a line of Stored.Text. On error, only the name of the returned user is valid.
 func readUser(table *command.Table, line string) (*User, error) {
 	fields := strings.Split(line, "\t")
 	if len(fields) < 3 {

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// errDatabases refuses Valkey's rules for databases. Ignoring them would give the user more access than intended.
+// errDatabases rejects Valkey's rules for databases. Ignoring them would give the user more access than intended.
 const errDatabases ruleError = "Restricting a user to some databases is not supported"
 
-// foreignCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
+// unsupportedCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
 // The names were taken from COMMAND LIST and ACL CAT on those servers.
 var unsupportedCommands = strings.Fields(`
 	@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
@@ -26,9 +26,9 @@ var unsupportedCommands = strings.Fields(`
 // modulePrefixes are the command prefixes of the modules that ship with Redis 8.
 var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
 
-// isForeign reports whether a rule allows or denies something that only newer servers have. Such a rule can be skipped
-// safely, because the command cannot be run here anyway. Other unknown names remain errors, because a misspelled
-// "-flushall" must not leave the command allowed.
+// isUnsupported reports whether a rule allows or denies something that only newer servers have. Such a rule can be
+// skipped safely, because the command cannot be run here anyway. Other unknown names remain errors, because a
+// misspelled "-flushall" must not leave the command allowed.
 func isUnsupported(rule string) bool {
 	if rule == "" || rule[0] != '+' && rule[0] != '-' {
 		return false
@@ -38,8 +38,8 @@ func isUnsupported(rule string) bool {
 	return slices.Contains(unsupportedCommands, name) || dotted && slices.Contains(modulePrefixes, module)
 }
 
-// dropForeign returns a user's rules without the foreign ones, including those inside selectors, and records these in
-// d.skipped.
+// dropUnsupported returns a user's rules without the unsupported ones, including those inside selectors, and records
+// the dropped rules in d.skipped.
 func (d *Draft) dropUnsupported(user string, rules []string) (kept []string) {
 	for _, rule := range rules {
 		switch {

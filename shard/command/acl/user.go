@@ -10,30 +10,33 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// DefaultName is the user of clients that have not logged in. It always exists.
+// DefaultName is the name of the user of clients that have not logged in. That user always exists.
 const DefaultName = "default"
 
-// User is a name, its passwords and what it may do. Callers must not change it.
+// User holds a user's name, passwords and permissions. Callers must not modify it.
 type User struct {
 	Name string
-	// Created is the epoch of Users that first had it, 0 for the default user. It tells the user from an earlier one of its name.
+	// Created is the epoch of Users in which the user was created, or 0 for the default user. It distinguishes the user
+	// from a deleted one with the same name.
 	Created uint64
-	// Restricted tells that some command, key or channel may be forbidden. Others need no Check.
+	// Restricted reports whether any command, key or channel might be denied. Check can be skipped for unrestricted
+	// users.
 	Restricted bool
-	// Selectors has the user's own rules first, and then those in parentheses.
+	// Selectors holds the root selector, followed by the selectors that were given in parentheses.
 	Selectors []*Selector
 	// Passwords are SHA-256 hashes in hexadecimal.
 	Passwords []string
 
 	on, noPass         bool
-	sanitize           string // the last rule about payloads. It is only shown, as payloads are always checked
-	hasUnknownCommands bool   // its rules name commands that this version does not have
+	sanitize           string // the last sanitize-payload rule; for display only, because payloads are always checked
+	hasUnknownCommands bool   // the rules name commands that this version does not support
 }
 
 var (
-	// Node is the user of what a node does on its own behalf. It may do everything, and is in no set of Users.
+	// Node is the user for operations that a node performs on its own behalf. It is unrestricted and is not part of any
+	// Users.
 	Node = unrestricted("(superuser)")
-	// Nobody is the user of a client whose user was deleted. It may do nothing.
+	// Nobody replaces a client's user when that user is deleted. It has no permissions.
 	Nobody = &User{Name: "(deleted)", Restricted: true}
 )
 
@@ -42,10 +45,10 @@ func unrestricted(name string) *User {
 	return &User{Name: name, on: true, noPass: true, Selectors: []*Selector{all}}
 }
 
-// Grammar is what the meaning of rules depends on.
+// RuleContext holds the state on which the meaning of ACL rules depends.
 type RuleContext struct {
 	Table       *command.Table
-	AllChannels bool // new users and selectors have all channels: acl-pubsub-default
+	AllChannels bool // new users and selectors may use all channels (acl-pubsub-default)
 }
 
 func (g RuleContext) newSelector() *Selector { return &Selector{allChannels: g.AllChannels} }
@@ -57,7 +60,8 @@ func (g RuleContext) newUser(name string, epoch uint64) *User {
 	return &User{Name: name, Created: epoch, Selectors: []*Selector{g.newSelector()}}
 }
 
-// clone returns a copy to which rules can be applied. These change the first selector only.
+// clone returns a copy to which rules can be applied. Only the root selector is copied, because rules never modify the
+// others.
 func (u *User) clone() *User {
 	c := *u
 	c.Passwords, c.Selectors = slices.Clone(u.Passwords), slices.Clone(u.Selectors)
@@ -65,7 +69,7 @@ func (u *User) clone() *User {
 	return &c
 }
 
-// apply carries out one rule. A selector in parentheses is one rule, see joinSelectors.
+// apply applies one rule. A selector in parentheses counts as one rule; see joinSelectors.
 func (u *User) apply(g RuleContext, rule string) error {
 	switch word := strings.ToLower(rule); {
 	case word == "":
@@ -104,7 +108,8 @@ func (u *User) addSelector(g RuleContext, rules string) error {
 	return nil
 }
 
-// joinSelectors makes one rule of the words from "(" to ")". unmatched is the word that opens a selector without an end.
+// joinSelectors joins each run of arguments from "(" to ")" into a single rule. unmatched is the argument that opens an
+// unterminated selector, if any.
 func joinSelectors(args []string) (rules []string, unmatched string) {
 	for len(args) > 0 {
 		last := 0
@@ -137,7 +142,8 @@ func (u *User) setPassword(hashed string, add bool) error {
 	return nil
 }
 
-// accepts tells whether the user may log in with a password of this hash. Its time does not depend on the hash.
+// accepts reports whether the user may log in with a password that has the given hash. Its running time does not depend
+// on the hash.
 func (u *User) accepts(hashed string) bool {
 	same := 0
 	for _, p := range u.Passwords {
@@ -146,7 +152,7 @@ func (u *User) accepts(hashed string) bool {
 	return u.on && (u.noPass || same == 1)
 }
 
-// NoPass tells whether any password will do.
+// NoPass reports whether the user accepts any password.
 func (u *User) NoPass() bool { return u.noPass }
 
 // Flags returns the rules that ACL GETUSER shows as flags.
@@ -164,7 +170,7 @@ func (u *User) Flags() []string {
 	return flags
 }
 
-// Login returns the name and the rules that decide who may log in as the user, separated by spaces.
+// LoginRules returns the user's name followed by the rules that govern authentication, separated by spaces.
 func (u *User) LoginRules() string {
 	args := append([]string{u.Name}, u.Flags()...)
 	for _, p := range u.Passwords {
@@ -173,7 +179,7 @@ func (u *User) LoginRules() string {
 	return strings.Join(args, " ")
 }
 
-// Line returns the user as ACL LIST and an aclfile have it.
+// Line returns the user in the format of ACL LIST and ACL files.
 func (u *User) Line() string {
 	parts := []string{"user", u.LoginRules(), u.Selectors[0].rules()}
 	for _, s := range u.Selectors[1:] {

@@ -11,21 +11,21 @@ import (
 	"strings"
 )
 
-// Users are all users of a cluster at one moment. Read makes them of their Stored form.
+// Users is an immutable snapshot of all users of a cluster. Read builds it from the Stored form.
 type Users struct {
 	Stored
-	// Epoch counts the changes. At 0 there is only the default user, as requirepass makes it.
+	// Epoch counts the changes to the users. At epoch 0 there is only the default user, as configured by requirepass.
 	Epoch   uint64
 	Default *User
 
-	secret string // random, for signatures that all nodes can check
+	secret string // random value for signatures that every node can verify
 	byName map[string]*User
 }
 
-// Find returns a user, nil if there is none of this name.
+// Find returns the user with the given name, or nil.
 func (us *Users) Find(name string) *User { return us.byName[name] }
 
-// Now returns what has become of a user of earlier Users: Nobody if it was deleted.
+// Current returns the current version of a user from an earlier snapshot, or Nobody if that user has been deleted.
 func (us *Users) Current(u *User) *User {
 	switch current := us.byName[u.Name]; {
 	case u == Node || u == Nobody:
@@ -37,19 +37,19 @@ func (us *Users) Current(u *User) *User {
 	}
 }
 
-// All returns the users in the order of their names.
+// All returns the users, sorted by name.
 func (us *Users) All() []*User { return sorted(us.byName) }
 
 func sorted(byName map[string]*User) []*User {
 	return slices.SortedFunc(maps.Values(byName), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Open tells whether clients need not log in.
+// NoAuthRequired reports whether clients can run commands without logging in.
 func (us *Users) NoAuthRequired() bool { return us.Default.on && us.Default.noPass }
 
-// Authenticate returns the user if it is enabled and has this password, else nil.
+// Authenticate returns the named user if it is enabled and accepts password, and nil otherwise.
 func (us *Users) Authenticate(name, password string) *User {
-	hashed := hash(password) // also for an unknown name, so that the time does not tell
+	hashed := hash(password) // hash even for an unknown name, so that timing does not reveal which users exist
 	if u := us.byName[name]; u != nil && u.accepts(hashed) {
 		return u
 	}
@@ -64,7 +64,7 @@ func (us *Users) SigningKey(clusterKey []byte, u *User) []byte {
 	return mac.Sum(nil)
 }
 
-// Draft is the next epoch of Users while it is made. After an error it must not be stored.
+// Draft is the next epoch of Users, under construction. It must not be stored after any of its methods has failed.
 type Draft struct {
 	rules   RuleContext
 	base    *Users
@@ -72,7 +72,7 @@ type Draft struct {
 	skipped []string // see Skipped
 }
 
-// Draft begins a change.
+// Draft starts a change to the users.
 func (us *Users) Draft(g RuleContext) *Draft {
 	return &Draft{rules: g, base: us, byName: maps.Clone(us.byName)}
 }
@@ -81,8 +81,8 @@ const (
 	errName      ruleError = "Usernames can't contain spaces or null characters"
 	errDefault   ruleError = "The 'default' user cannot be removed"
 	errTooMany   ruleError = "Too many ACL rules for one user"
-	maxRules               = 4096 // of one user at a time: patterns are compared with each other
-	maxSelectors           = 256  // of one user: a command may be checked against all
+	maxRules               = 4096 // per user and call, because patterns are compared pairwise
+	maxSelectors           = 256  // per user, because a command may be checked against all of them
 )
 
 // maxUserName limits a user's name, in bytes, because CLIENT LIST, ACL LOG and requests to other nodes repeat it.
@@ -90,7 +90,7 @@ const maxUserName = 1024
 
 var errLongName = ruleError(fmt.Sprintf("Usernames can't be longer than %d bytes", maxUserName))
 
-// Set is ACL SETUSER. Its error is Redis's, without the code.
+// Set implements ACL SETUSER. Its errors use Redis's wording, without the error code.
 func (d *Draft) Set(name string, args []string) error {
 	rules, unmatched := joinSelectors(args)
 	u := cmp.Or(d.byName[name], d.rules.newUser(name, d.base.Epoch+1)).clone()
@@ -103,8 +103,8 @@ func (d *Draft) Set(name string, args []string) error {
 		return ruleError("Unmatched parenthesis in acl selector starting at '" + unmatched + "'.")
 	case tooExpensive(rules):
 		return errTooMany
-	case u.hasUnknownCommands: // they would be lost
-		return errors.New("this user has rules for commands that this node's version does not know: ask a node of the newer version")
+	case u.hasUnknownCommands: // the rules for those commands would be lost
+		return errors.New("this user has rules for commands that this node's version does not support; run the command on an upgraded node")
 	}
 	if rule, err := d.applyRules(u, rules); err != nil {
 		return ruleError("Error in ACL SETUSER modifier '" + rule + "': " + err.Error())
@@ -116,7 +116,7 @@ func (d *Draft) Set(name string, args []string) error {
 const maxRuleBytes = 1 << 20
 
 // tooExpensive reports whether comparing the patterns of these rules with each other would take too long. A selector
-// counts as one rule in put, so the rules in all selectors are counted here.
+// counts as one rule in applyRules, so the rules in all selectors are counted here.
 func tooExpensive(rules []string) bool {
 	size, inSelectors := 0, 0
 	for _, rule := range rules {
@@ -133,7 +133,7 @@ func tooExpensive(rules []string) bool {
 	return inSelectors > maxRules
 }
 
-// put applies rules to a user and adds it. With an error it returns the rule that is wrong.
+// applyRules applies rules to u and adds u to the draft. On error, it also returns the offending rule.
 func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) {
 	d.byName[u.Name] = u
 	for i, rule := range rules {
@@ -148,7 +148,7 @@ func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) 
 	return "", nil
 }
 
-// Delete is ACL DELUSER. It returns how many of the users there were.
+// Delete implements ACL DELUSER. It returns the number of users that were deleted.
 func (d *Draft) Delete(names []string) (int, error) {
 	if slices.Contains(names, DefaultName) {
 		return 0, errDefault

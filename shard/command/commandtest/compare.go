@@ -8,11 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// CompareRecorded checks that table answers COMMAND INFO and COMMAND DOCS for
-// each of its commands as redis-server 7.0.15 does. Commands that table lacks
-// are no difference. allowed gives the reason for each command, by its full
-// name, that differs on purpose; one that does not differ is an error too, so
-// that the list stays true.
+// CompareRecorded checks that table gives the same COMMAND INFO and COMMAND DOCS replies as redis-server 7.0.15 for
+// each of its commands. Commands that table lacks are ignored. allowed maps the full name of each command that differs
+// on purpose to the reason. A listed command that does not differ is also an error, which keeps the list accurate.
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()
 	info, docs := recordings(t)
@@ -31,7 +29,7 @@ func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]stri
 		reason, isAllowed := allowed[name]
 		switch {
 		case len(diffs) == 0 && isAllowed:
-			t.Errorf("%s does not differ, but is listed: %s", name, reason)
+			t.Errorf("%s matches Redis but is listed as different: %s", name, reason)
 		case len(diffs) > 0 && !isAllowed:
 			for _, diff := range diffs {
 				t.Errorf("%s: %s", name, diff)
@@ -45,8 +43,8 @@ func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]stri
 	}
 }
 
-// difference tells in a line how own differs from what was recorded; none is
-// the list of subcommands of which the table has only some.
+// difference describes how own differs from the recorded value of the named command, ignoring subcommands that table
+// lacks. It returns nil if they are equal.
 func difference(what string, own Value, recorded Recording, name string, table Recording) []string {
 	want, ok := recorded[name]
 	if !ok {
@@ -59,8 +57,7 @@ func difference(what string, own Value, recorded Recording, name string, table R
 	return []string{what + "\n got  " + own.String() + "\n want " + want.String()}
 }
 
-// withoutMissing drops from a container's subcommands those that table lacks.
-// Only they have a '|' in a name within an array of names.
+// withoutMissing returns v without the subcommands that table lacks.
 func withoutMissing(v Value, table Recording) Value {
 	keep := func(names Value) Value {
 		kept := Value{Kind: names.Kind}
@@ -85,7 +82,7 @@ func withoutMissing(v Value, table Recording) Value {
 	return v
 }
 
-// ask gives the RESP3 answer of a writer that is asked about all commands.
+// replyForAll calls write for all commands and returns the parsed RESP3 reply.
 func replyForAll(t testing.TB, write func(*reply.Writer, [][]byte)) Value {
 	t.Helper()
 	w := &reply.Writer{Proto: reply.RESP3}

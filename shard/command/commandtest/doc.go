@@ -1,12 +1,8 @@
-// Package commandtest holds what a real redis-server 7.0.15 answers to COMMAND
-// INFO and COMMAND DOCS, and compares command tables with it. Sentences
-// (summaries, complexities, notes, histories) are ours in Troupe's rows, so the
-// recordings hold "…" for each; everything else must be equal, or stand in the
-// caller's list of differences with a reason.
+// Package commandtest holds recorded replies of redis-server 7.0.15 to COMMAND INFO and COMMAND DOCS, and compares
+// command tables with them. Troupe words its own prose (summaries, complexities, notes and histories), so the
+// recordings contain "…" in its place. Everything else must match, or be listed by the caller as a deliberate
+// difference with a reason.
 //
-// It is imported by tests only. The recordings are made anew by
-//
-//	go test ./shard/command/commandtest -rewrite
-//
-// where a redis-server is installed.
+// Only tests import this package. To regenerate the recordings, run "go test ./shard/command/commandtest -rewrite" on a
+// machine with redis-server installed.
 package commandtest

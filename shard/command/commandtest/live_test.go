@@ -9,14 +9,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLiveGetKeys compares GETKEYSANDFLAGS with an installed redis-server on
-// arguments that nobody wrote down.
+// TestLiveGetKeys compares GETKEYSANDFLAGS with an installed redis-server on random arguments.
 func TestLiveGetKeys(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
 			t.Fatal(err)
 		}
-		t.Skip("no redis-server installed; the transcript stands in for it")
+		t.Skip("redis-server is not installed; TestTranscript covers the recorded cases")
 	}
 	s := startServer(t)
 	table, err := command.NewTable(Specs(t))

@@ -14,20 +14,20 @@ var recordedInfo string
 //go:embed testdata/command_docs.txt
 var recordedDocs string
 
-// mask stands for a sentence.
+// mask replaces prose in recordings.
 const mask = "…"
 
-// sentences are the keys of maps whose values are sentences.
+// proseKeys lists the map keys whose values are prose.
 var proseKeys = []string{"summary", "complexity", "notes", "replaced_by"}
 
-// Recording is a value a command, by its full name. What a container holds of
-// its subcommands is their names only; they have values of their own.
+// Recording maps the full name of each command to its recorded value. The value of a container lists only the names of
+// its subcommands, which have entries of their own.
 type Recording map[string]Value
 
-// infoSubs is the place of the subcommands in COMMAND INFO's answer.
+// infoSubs is the index of the subcommands in a COMMAND INFO entry.
 const infoSubs = 9
 
-// InfoRecording takes apart the RESP3 answer of COMMAND INFO.
+// InfoRecording splits the RESP3 reply to COMMAND INFO by command.
 func InfoRecording(resp Value) Recording {
 	r := Recording{}
 	for _, info := range resp.Elems {
@@ -48,7 +48,7 @@ func (r Recording) addInfo(info Value) {
 	r[info.Elems[0].Text] = masked(info)
 }
 
-// DocsRecording takes apart the RESP3 answer of COMMAND DOCS.
+// DocsRecording splits the RESP3 reply to COMMAND DOCS by command.
 func DocsRecording(resp Value) Recording {
 	r := Recording{}
 	r.addDocs(resp)
@@ -68,7 +68,7 @@ func (r Recording) addDocs(docs Value) {
 	}
 }
 
-// namesOf are a map's keys, in order.
+// namesOf returns the keys of the map v as a sorted array.
 func namesOf(v Value) Value {
 	names := Value{Kind: '*'}
 	for i := 0; i < len(v.Elems); i += 2 {
@@ -82,7 +82,7 @@ func sortNames(names []Value) {
 	slices.SortFunc(names, func(a, b Value) int { return strings.Compare(a.Text, b.Text) })
 }
 
-// masked replaces the sentences in v.
+// masked returns v with its prose replaced by mask.
 func masked(v Value) Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {
@@ -102,7 +102,7 @@ func masked(v Value) Value {
 	return v
 }
 
-// String is the recording as a file: a line a command, sorted.
+// String returns the recording in file format: one line per command, sorted by name.
 func (r Recording) String() string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(r)) {
@@ -111,7 +111,7 @@ func (r Recording) String() string {
 	return b.String()
 }
 
-// ParseRecording reads what String wrote.
+// ParseRecording parses the output of Recording.String.
 func ParseRecording(text string) (Recording, error) {
 	r := Recording{}
 	for line := range strings.Lines(text) {

@@ -15,11 +15,11 @@ const wantVersion = "7.0.15"
 
 func TestRewrite(t *testing.T) {
 	if !*rewrite {
-		t.Skip("records only with -rewrite")
+		t.Skip("run with -rewrite to update the recordings")
 	}
 	s := startServer(t)
 	if got := string(s.raw("INFO", "server")); !strings.Contains(got, "redis_version:"+wantVersion+"\r\n") {
-		t.Fatalf("the redis-server installed is not %s", wantVersion)
+		t.Fatalf("the installed redis-server is not version %s", wantVersion)
 	}
 	s.do("HELLO", "3")
 	writeFile(t, "testdata/command_info.txt", InfoRecording(s.do("COMMAND")).String())
@@ -34,8 +34,8 @@ func TestRewrite(t *testing.T) {
 	writeFile(t, transcript, b.String())
 }
 
-// transcript holds answers as they came over the wire, in both protocols: a
-// line of question and a line of answer each. The notes of key specs are cut out.
+// transcript is a file of raw replies in both protocol versions, with one line for each request and one for its reply.
+// The notes of key specs are removed.
 const transcript = "testdata/transcript.txt"
 
 func quoteArgs(args []string) string {
@@ -46,8 +46,8 @@ func quoteArgs(args []string) string {
 	return strings.Join(quoted, " ")
 }
 
-// TestRoundTrip holds that a table of the recorded commands answers as recorded:
-// the writers, the implied categories and the legacy ranges are Redis's.
+// TestRoundTrip verifies that a table built from the recordings reproduces them, which shows that the writers, implied
+// categories and legacy key ranges match Redis.
 func TestRoundTrip(t *testing.T) {
 	table, err := command.NewTable(Specs(t))
 	if err != nil {
@@ -55,11 +55,11 @@ func TestRoundTrip(t *testing.T) {
 	}
 	CompareRecorded(t, table, nil)
 	if len(table.Top()) != 240 || table.Len() != 366 {
-		t.Errorf("%d commands, %d with subcommands; redis-server has 240 and 366", len(table.Top()), table.Len())
+		t.Errorf("%d commands, %d including subcommands; redis-server has 240 and 366", len(table.Top()), table.Len())
 	}
 }
 
-// TestImpliedCategories takes the implied categories away and expects them back.
+// TestImpliedCategories removes the implied categories from the specs and verifies that the table derives them again.
 func TestImpliedCategories(t *testing.T) {
 	specs := Specs(t)
 	taken := 0
@@ -79,7 +79,7 @@ func TestImpliedCategories(t *testing.T) {
 		}
 	}
 	if taken != 366 {
-		t.Fatalf("took categories from %d rows; each of 366 is fast or slow", taken)
+		t.Fatalf("removed categories from %d specs, want 366, because every command is fast or slow", taken)
 	}
 	table, err := command.NewTable(specs)
 	if err != nil {
@@ -88,7 +88,7 @@ func TestImpliedCategories(t *testing.T) {
 	CompareRecorded(t, table, nil)
 }
 
-// complaints stands in for a test, to see what CompareRecorded complains about.
+// errorRecorder is a testing.TB that collects the errors of CompareRecorded.
 type errorRecorder struct {
 	testing.TB
 	texts []string
@@ -104,7 +104,7 @@ func TestCompareRecordedFindsDifferences(t *testing.T) {
 	get.Arity = 3
 	own := &command.Spec{Name: "perform", Arity: 1}
 	object := specNamed(t, "object")
-	object.Subs = object.Subs[:1] // a part of a container is no difference
+	object.Subs = object.Subs[:1] // missing subcommands are not a difference
 	table, err := command.NewTable([]*command.Spec{get, own, object})
 	if err != nil {
 		t.Fatal(err)
@@ -115,13 +115,13 @@ func TestCompareRecordedFindsDifferences(t *testing.T) {
 	}{
 		{nil, []string{"get: INFO", "perform: INFO: redis-server has no", "perform: DOCS: redis-server has no"}},
 		{map[string]string{"get": "a test", "perform": "ours"}, nil},
-		{map[string]string{"get": "a test", "perform": "ours", "object": "?"}, []string{"object does not differ"}},
+		{map[string]string{"get": "a test", "perform": "ours", "object": "?"}, []string{"object matches Redis"}},
 		{map[string]string{"get": "a test", "perform": "ours", "set": "?"}, []string{"set is listed"}},
 	} {
 		got := &errorRecorder{TB: t}
 		CompareRecorded(got, table, c.allowed)
 		if !slices.EqualFunc(got.texts, c.want, strings.HasPrefix) {
-			t.Errorf("allowed %v: complaints %q, want those that begin with %q", c.allowed, got.texts, c.want)
+			t.Errorf("allowed %v: got errors %q, want prefixes %q", c.allowed, got.texts, c.want)
 		}
 	}
 }
@@ -133,11 +133,11 @@ func specNamed(t *testing.T, name string) *command.Spec {
 			return spec
 		}
 	}
-	t.Fatalf("no row %q", name)
+	t.Fatalf("no spec named %q", name)
 	return nil
 }
 
-// answer dispatches a COMMAND question as a gateway does.
+// dispatch executes a COMMAND request the way a gateway does and returns the reply.
 func dispatch(table *command.Table, proto uint8, strs []string) []byte {
 	args := make([][]byte, len(strs))
 	for i, word := range strs {

@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-var rewrite = flag.Bool("rewrite", false, "record testdata anew from an installed redis-server 7.0.15")
+var rewrite = flag.Bool("rewrite", false, "regenerate testdata from an installed redis-server 7.0.15")
 
-// server is a connection to a redis-server of the test's own.
+// server is a connection to a redis-server that the test started.
 type server struct {
 	t    *testing.T
 	conn net.Conn
@@ -63,7 +63,7 @@ func dial(t *testing.T, addr string) *server {
 	return nil
 }
 
-// raw sends a command and gives the bytes of the answer.
+// raw sends a command and returns the encoded reply.
 func (s *server) raw(args ...string) []byte {
 	s.t.Helper()
 	request := fmt.Sprintf("*%d\r\n", len(args))

@@ -9,10 +9,9 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Rows are rows for all commands of redis-server 7.0.15, built from the
-// recordings: for tests that need a whole table, before or without the rows of
-// Troupe's own. What the recordings do not show (routes, hidden flags) is not
-// set, and each sentence is "…".
+// Specs builds specs for all commands of redis-server 7.0.15 from the recordings, for tests that need a complete table
+// without depending on Troupe's own specs. Properties that the recordings do not contain, such as routes and hidden
+// flags, are not reproduced, and all prose is "…".
 func Specs(t testing.TB) []*command.Spec {
 	t.Helper()
 	info, docs := recordings(t)
@@ -21,7 +20,7 @@ func Specs(t testing.TB) []*command.Spec {
 	for name := range info {
 		names = append(names, name)
 	}
-	slices.Sort(names) // a container before its subcommands
+	slices.Sort(names) // sorts each container before its subcommands
 	var top []*command.Spec
 	for _, name := range names {
 		spec := specOf(info[name], docs[name])
@@ -37,7 +36,7 @@ func Specs(t testing.TB) []*command.Spec {
 	return top
 }
 
-// The places of COMMAND INFO's answer.
+// Indexes of the fields in a COMMAND INFO entry.
 const (
 	infoName = iota
 	infoArity
@@ -127,7 +126,7 @@ func argsOf(v Value) (args []command.Arg) {
 	return args
 }
 
-// named is the flag that names gives this name; 0 for none.
+// flagByName returns the flag for which names yields name, or 0.
 func flagByName[F ~uint16 | ~uint32](name string, names func(F, []string) []string) F {
 	for flag := F(1); flag != 0; flag <<= 1 {
 		if slices.Contains(names(flag, nil), name) {
@@ -137,13 +136,13 @@ func flagByName[F ~uint16 | ~uint32](name string, names func(F, []string) []stri
 	return 0
 }
 
-// text is the string under key of a map; empty when it is not there.
+// text returns the string stored under key in the map v, or "" if there is none.
 func (v Value) text(key string) string {
 	found, _ := v.Get(key)
 	return found.Text
 }
 
-// field is the number under key of a map; 0 when it is not there.
+// field returns the number stored under key in the map v, or 0 if there is none.
 func (v Value) field(key string) int {
 	found, _ := v.Get(key)
 	return found.int()
@@ -152,7 +151,7 @@ func (v Value) field(key string) int {
 func (v Value) int() int {
 	n, err := strconv.Atoi(v.Text)
 	if err != nil {
-		return 0 // not a number: the round trip over all rows would show it
+		return 0 // the round-trip test over all specs would catch a malformed number
 	}
 	return n
 }

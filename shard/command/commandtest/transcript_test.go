@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// questions are asked of redis-server when the transcript is recorded.
+// requests returns the commands that are sent to redis-server when the transcript is recorded.
 func requests() [][]string {
 	var all [][]string
 	for line := range strings.Lines(requestLines) {
@@ -26,8 +26,8 @@ func requests() [][]string {
 	return all
 }
 
-// questionLines ask for forms and errors. None asks for sentences, which are
-// ours, or for an order, which redis-server does not keep.
+// requestLines covers reply formats and errors. It avoids prose, which Troupe words itself, and lists whose order
+// redis-server does not keep stable.
 const requestLines = `
 COMMAND COUNT
 COMMAND INFO get
@@ -59,7 +59,7 @@ config|get x
 mset
 `
 
-// keyQuestions are asked of GETKEYS and GETKEYSANDFLAGS.
+// keyRequests lists the commands that are passed to GETKEYS and GETKEYSANDFLAGS.
 const keyRequests = `
 nosuch a
 get
@@ -204,7 +204,7 @@ getex k ex 1
 exec
 `
 
-// parseWords splits at spaces; words may be quoted as in Go.
+// parseArgs splits a line at spaces. Arguments may be quoted as in Go.
 func parseArgs(line string) (args []string) {
 	for _, word := range strings.Fields(strings.ReplaceAll(line, `" 1"`, `"\x201"`)) {
 		if strings.HasPrefix(word, `"`) {
@@ -219,7 +219,7 @@ func parseArgs(line string) (args []string) {
 	return args
 }
 
-// TestTranscript holds that every answer is redis-server's to the byte.
+// TestTranscript verifies that every reply matches redis-server byte for byte.
 func TestTranscript(t *testing.T) {
 	text, err := os.ReadFile(transcript)
 	if err != nil {
@@ -232,7 +232,7 @@ func TestTranscript(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	if want := 4 * len(requests()); len(lines) != want {
-		t.Fatalf("%d lines, not %d: record anew", len(lines), want)
+		t.Fatalf("transcript has %d lines, want %d; regenerate it with -rewrite", len(lines), want)
 	}
 	for i := 0; i < len(lines); i += 2 {
 		proto, question, _ := strings.Cut(lines[i], " ")
@@ -247,7 +247,7 @@ func TestTranscript(t *testing.T) {
 	}
 }
 
-// maskNotes cuts out the bulk string that follows each "notes": a sentence.
+// maskNotes removes the bulk string of prose that follows each "notes".
 func maskNotes(s string) string {
 	const key = "$5\r\nnotes\r\n"
 	parts := strings.Split(s, key)

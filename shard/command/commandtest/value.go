@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Value is a RESP value. Its text form, one line, is what recordings hold:
-// 12 "bulk" +status -error null [array] ~[set] %[key value ...].
+// Value is a RESP value. Recordings store it in a single-line text form: 12 "bulk" +status -error null [array] ~[set]
+// %[key value ...].
 type Value struct {
 	Kind  byte   // RESP3's type byte; '_' for every null
-	Text  string // of '$', '+', '-' and ':'
+	Text  string // set for '$', '+', '-' and ':'
 	Elems []Value
 }
 
-// Get finds a map's value by its key.
+// Get returns the value stored under key in the map v.
 func (v Value) Get(key string) (Value, bool) {
 	for i := 0; v.Kind == '%' && i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Text == key {
@@ -70,11 +70,11 @@ func quoteIfNeeded(s string) string {
 	return s
 }
 
-// ParseRESP reads the one value that data holds.
+// ParseRESP parses data, which must contain exactly one RESP value.
 func ParseRESP(data []byte) (Value, error) {
 	v, rest, err := parseRESP(data)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes after the reply", len(rest))
+		err = fmt.Errorf("%d trailing bytes after the reply", len(rest))
 	}
 	return v, err
 }
@@ -101,13 +101,13 @@ func parseRESP(data []byte) (Value, []byte, error) {
 	switch kind {
 	case '$':
 		if len(rest) < n+2 {
-			return Value{}, nil, fmt.Errorf("bulk string of %d bytes is cut short", n)
+			return Value{}, nil, fmt.Errorf("bulk string of %d bytes is truncated", n)
 		}
 		return Value{Kind: '$', Text: string(rest[:n])}, rest[n+2:], nil
 	case '*', '~', '%':
 		return parseElems(kind, n, rest)
 	default:
-		return Value{}, nil, fmt.Errorf("reply type %q", kind)
+		return Value{}, nil, fmt.Errorf("unknown reply type %q", kind)
 	}
 }
 
@@ -127,11 +127,11 @@ func parseElems(kind byte, n int, rest []byte) (Value, []byte, error) {
 	return v, rest, nil
 }
 
-// ParseText reads a value's text form.
+// ParseText parses the text form of a value.
 func ParseText(s string) (Value, error) {
 	v, rest, err := parseText(s)
 	if err == nil && rest != "" {
-		err = fmt.Errorf("%.40q after the value", rest)
+		err = fmt.Errorf("trailing text %.40q after the value", rest)
 	}
 	return v, err
 }
@@ -173,7 +173,7 @@ func parseWord(s string) (word, rest string, err error) {
 		end = len(s)
 	}
 	if end == 0 {
-		return "", "", fmt.Errorf("no word in %.40q", s)
+		return "", "", fmt.Errorf("expected a token in %.40q", s)
 	}
 	return s[:end], s[end:], nil
 }

@@ -1,4 +1,5 @@
-// Package propagate tells which commands make a redis-server do what a command has done on a shard. Most commands stand for
-// themselves. Those that depend on time or chance are rewritten as Redis rewrites them. A step of a saga without a rule of its
-// own sends the keys that it has changed whole, so a new step is right without anybody thinking of this package.
+// Package propagate translates what a command did on a shard into the commands that make a downstream redis-server do
+// the same. Most commands are propagated verbatim. Those that depend on time or randomness are rewritten the way Redis
+// rewrites them. A saga step that has no rule of its own sends the full value of each key that it changed, so a new
+// step is propagated correctly without any change to this package.
 package propagate

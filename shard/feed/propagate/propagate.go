@@ -18,23 +18,23 @@ import (
 type call struct {
 	*feed.Shard
 	ks    *keyspace.Keyspace
-	name  string   // without that of a subcommand
-	args  [][]byte // steps have anything as the first
+	name  string   // upper case, without the subcommand
+	args  [][]byte // in a saga step, args[0] is arbitrary
 	key   keyspace.Key
 	reply []byte
 }
 
-// rule adds the commands for a call that has changed something.
+// rule determines which commands are emitted for a call that has changed data.
 type rule struct {
 	emit func(c *call)
-	// detailed tells that it needs to know which keys and parts have changed.
+	// detailed means that emit needs to know which keys and parts have changed.
 	detailed bool
-	// always tells that it is called even if nothing has changed.
+	// always means that emit is called even if nothing has changed.
 	always bool
 }
 
-// Handlers returns handlers that run the plain ones, which are by the table's IDs, and report to their shard's feed. They are
-// for one shard.
+// Handlers wraps the handlers in plain, which are indexed by the table's IDs, so that they report to their shard's
+// feed. The result may be used by only one shard.
 func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 	wrapped, scratch := slices.Clone(plain), &call{}
 	for _, info := range table.All() {
@@ -61,17 +61,19 @@ func ruleOf(info *command.Info) rule {
 	return rule{emit: verbatim}
 }
 
-// run runs the command. If that panics its changes stay untold, which breaks the feed.
+// run executes the command and propagates its changes. If the command panics, its changes stay unpropagated, which
+// breaks the feed.
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.CheckPropagated()
 	c.Detailed = r.detailed
 	from, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
-	counts := r.always || ctx.Engine().Changes > changes+c.Expired // Redis also propagates a write of what was there
+	// Redis also propagates a write that leaves the value as it was.
+	counts := r.always || ctx.Engine().Changes > changes+c.Expired
 	switch failed := ctx.Out.Errs > errs; {
-	case ctx.Out.Exceeded(): // the reply is incomplete, and its saga will be undone
+	case ctx.Out.Exceeded(): // the reply is incomplete, and the saga will be rolled back
 	case c.Count == 0 && (failed || !counts):
-	case failed: // half done
+	case failed: // the command failed after a partial change
 		c.Keys = append(c.Keys, c.key)
 		changedKeys(c)
 	default:
@@ -81,17 +83,17 @@ func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.MarkPropagated()
 }
 
-// on adds a command on the call's key, with the arguments that follow the key.
+// emit adds a command on the call's key. args are the arguments after the key.
 func (c *call) emit(name string, args ...[]byte) {
 	c.Add(feed.Plain, c.key.DB, name, append([][]byte{c.key.Name}, args...)...)
 }
 
-// record returns the key's record, 0 if it is gone.
+// record returns the key's record, or 0 if the key no longer exists.
 func (c *call) record() data.Ref { return c.ks.PeekIncludingExpired(&c.key) }
 
 func verbatim(c *call) { c.Add(feed.Plain, c.key.DB, c.name, c.args[1:]...) }
 
-// changedKeys sends each changed key whole.
+// changedKeys sends the full value of each changed key.
 func changedKeys(c *call) {
 	if c.Databases {
 		c.Break(feed.ErrUnpropagated)
@@ -103,7 +105,7 @@ func changedKeys(c *call) {
 
 func wholeKey(c *call) { restore(c, []byte("REPLACE")) }
 
-// restore sends the call's key as it is now, by RESTORE with these options.
+// restore sends the current value of the call's key as a RESTORE with the given options.
 func restore(c *call, options ...[]byte) {
 	r := c.record()
 	if r == 0 {
@@ -124,7 +126,7 @@ func restore(c *call, options ...[]byte) {
 
 func integer(n int64) []byte { return num.AppendInt(nil, n) }
 
-// is returns a test for a word, which is given in upper case.
+// isKeyword returns a function that matches keyword, ignoring case. keyword must be in upper case.
 func isKeyword(keyword string) func([]byte) bool {
 	return func(arg []byte) bool { return engine.IsKeyword(arg, keyword) }
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// rules are by the full names of commands and steps.
+// rules is keyed by the full names of commands and saga steps.
 var rules = map[string]rule{
 	"set":          {emit: setString},
 	"setex":        {emit: setWithExpiry(3)},
@@ -48,7 +48,7 @@ var rules = map[string]rule{
 	"~zmpop":     {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
 	"~lrotate":   {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
 
-	// These build a large value in many steps. To send it whole after each would take quadratic time.
+	// These steps build a large value incrementally. Sending the whole value after each one would take quadratic time.
 	"~lextend": {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
 	"~sextend": {emit: extendSet},
 	"~zextend": {emit: extendSortedSet},
@@ -56,12 +56,12 @@ var rules = map[string]rule{
 	"~load":    {emit: afterLoad, always: true},
 }
 
-// as returns the rule of a command that is another one with its first n arguments.
+// renamedTo returns a rule that propagates a command under another name, with its first n arguments.
 func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
 }
 
-// bulks returns the strings of a reply.
+// bulks returns the bulk strings in a reply.
 func bulks(b []byte) (all [][]byte) {
 	for len(b) > 0 {
 		var v reply.Value
@@ -83,7 +83,8 @@ func setString(c *call) {
 	}
 }
 
-// setWithExpiry returns the rule of a command that sets the string at this argument, and a time to live.
+// setWithExpiry returns the rule for a command that sets a string and a time to live. value is the position of the
+// string among the arguments.
 func setWithExpiry(value int) func(*call) {
 	return func(c *call) { c.emit("SET", c.args[value], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
 }
@@ -101,8 +102,8 @@ func expiry(c *call) {
 	}
 }
 
-// pop returns the rule of a step with a key, an end and perhaps a count. With a count it replies with the key and an array
-// of what it has popped.
+// pop returns the rule for a step whose arguments are a key, the end to pop from and an optional count. With a count,
+// the step replies with the key and an array of the popped elements.
 func pop(end, ifMatch, otherwise string) func(*call) {
 	return func(c *call) {
 		name := otherwise
@@ -141,14 +142,14 @@ func extendSortedSet(c *call) {
 	}
 }
 
-// filled sends the key after the last step, which has an event.
+// afterFill sends the key after the last ~fill step, which is the one with an event argument.
 func afterFill(c *call) {
 	if len(c.args) > 3 {
 		wholeKey(c)
 	}
 }
 
-// loaded sends the key after the last step, which has the options of RESTORE.
+// afterLoad sends the key after the last ~load step, which is the one with the options of RESTORE.
 func afterLoad(c *call) {
 	if len(c.args) >= 5 {
 		restore(c, c.args[5:]...)

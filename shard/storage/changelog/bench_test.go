@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// BenchmarkLog is what a shard's log costs a command: in pairs, without and with a reader.
+// BenchmarkLog measures the overhead of logging by running each command without and with a log.
 func BenchmarkLog(b *testing.B) {
 	const keys = 1000
 	for _, kind := range []struct{ name, line string }{

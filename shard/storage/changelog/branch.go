@@ -7,19 +7,21 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Branch is what a saga by messages has changed on one shard. The shard's engine has one for each saga, and must not
-// move it between End and Commit or Abort. The zero value has no changes; so has one that was committed or aborted.
+// Branch tracks the changes that a message-based saga has made on one shard. The shard's engine keeps one per saga and
+// must not move it in memory between EndSaga and Commit or Abort. The zero value has no changes, and neither has a
+// Branch that was committed or aborted.
 type Branch struct {
-	saga       *sagaChanges // the saga's changes on all shards of the node, nil: it has none on this one
+	saga       *sagaChanges // the saga's changes on all shards of the node; nil if this shard has none
 	keys       touchedKeys
-	prev, next *Branch // in Shard.branches
+	prev, next *Branch // links of the list Shard.branches
 }
 
-// recorders are shared by all shards, so that a saga which visits many finds this memory in the processor's cache.
+// recorders is shared by all shards, so that a saga that visits many shards finds its recorder in the CPU cache.
 var recorders = sync.Pool{New: func() any { return keyspace.NewDetachedRecorder(nil) }}
 
-// Begin attributes the changes from now on to the saga that End names. Earlier ones become a record first: as that reads the
-// values of their keys, it would later have what the saga has not committed.
+// BeginSaga attributes subsequent changes to the saga that will be passed to EndSaga. It first appends a record of
+// earlier changes, because making a record reads the current values of its keys, which would later include the saga's
+// uncommitted changes.
 func (s *Shard) BeginSaga() {
 	s.AppendRecord()
 	s.sagaRecorder = recorders.Get().(*keyspace.Recorder)
@@ -27,7 +29,7 @@ func (s *Shard) BeginSaga() {
 	s.Observer, s.savedAllKeys, s.touched.allKeys = s.sagaRecorder, s.touched.allKeys, false
 }
 
-// End gives the changes since Begin to a saga, whose branch on this shard is b.
+// EndSaga assigns the changes since BeginSaga to the saga id, whose branch on this shard is b.
 func (s *Shard) EndSaga(b *Branch, id Saga) {
 	r, isNew := s.sagaRecorder, b.saga == nil
 	b.keys.addFrom(r)
@@ -46,7 +48,7 @@ func (s *Shard) EndSaga(b *Branch, id Saga) {
 	}
 }
 
-// Commit appends the saga's changes to the log, if another shard has not done so.
+// Commit appends the saga's changes to the log, unless another shard has already done so.
 func (s *Shard) Commit(b *Branch) {
 	if b.saga != nil {
 		s.advance(&b.keys, s.log.endBranch(b.saga, s.number, true))
@@ -54,7 +56,7 @@ func (s *Shard) Commit(b *Branch) {
 	}
 }
 
-// Abort drops the saga's changes on this shard, which were undone.
+// Abort discards the saga's changes on this shard, which the caller has rolled back.
 func (s *Shard) Abort(b *Branch) {
 	if b.saga != nil {
 		s.log.endBranch(b.saga, s.number, false)
@@ -81,8 +83,8 @@ func (b *Branch) unlink(s *Shard) {
 	b.saga, b.prev, b.next = nil, nil, nil
 }
 
-// Prefetch begins to load what End or Commit needs that is so many pointers away from the engine, from 1 on. The caller
-// has prefetched what is nearer, and b, which may be nil.
+// Prefetch starts loading the memory that EndSaga or Commit needs, depth pointers away from the engine. depth starts at
+// 1. The caller must already have prefetched the lower depths and b, which may be nil.
 func (b *Branch) Prefetch(s *Shard, depth int) {
 	switch {
 	case depth == 1:

@@ -2,8 +2,8 @@ package changelog
 
 import "time"
 
-// Delay adds a reader that reports each record safe only after d, as if the record had to reach a disk or another
-// node. It is for tests. stop ends that.
+// AddDelayedReader adds a reader that commits each record only after d, as if the record had to reach a disk or another
+// node. Calling stop removes the reader. It is intended for tests.
 func (l *Log) AddDelayedReader(d time.Duration) (stop func()) {
 	return l.AddReader(func(r *Reader, _ []byte, end uint64) {
 		if d == 0 {

@@ -1,11 +1,11 @@
-// Package changelog is a node's log of changes, in memory: the changes of all of its shards, in their
-// order. The owner of a shard appends the record of its changes before it releases the shard. So no
-// command can depend on a change that is not in the log. A transaction over several shards is one record.
+// Package changelog implements a node's in-memory log, which orders the changes of all its shards. A goroutine that
+// changes a shard appends a record before it releases the mailbox lock, so no command can depend on a change that is
+// not in the log. A transaction that spans several shards is a single record.
 //
-// A position is the end of a record, in bytes since the log began. Readers take the records and report up
-// to which position they have them safe. The log is safe up to the lowest of these positions. Engines add
-// to each reply the position that it depends on (reply.Writer.After), and the reply leaves the node when
-// the log is safe up to that.
+// A position is the end of a record, measured in bytes from the start of the log. Readers, such as the disk store and
+// the links to replicas, consume the records and report the position up to which they have stored them. The lowest of
+// these positions is the log's commit position. Engines tag each reply with the position that it depends on
+// (reply.Writer.After), and the reply leaves the node only once the log is committed up to there.
 //
-// A node without readers has no log, which costs a comparison a command.
+// A node without readers does not write a log, which leaves an overhead of one comparison per command.
 package changelog

@@ -7,85 +7,88 @@ import (
 	"sync/atomic"
 )
 
-// chunkBytes is how much memory for records the log allocates at once.
+// chunkBytes is the size of the buffers that the log allocates for records.
 const chunkBytes = 1 << 20
 
-// Log is the log of a node. It may be used by any goroutine.
+// Log is a node's log. It is safe for concurrent use.
 type Log struct {
 	committed atomic.Uint64
 	last      atomic.Uint64
 	mode
-	_ [36]byte // another cache line, so that readers of the above do not wait for those who append
+	_ [36]byte // padding, so that loads of the fields above do not contend with appends
 
 	mu            sync.Mutex
-	chunk         []byte // new records are appended to it
-	spareChunk    []byte // replaces chunk while readers take that
-	queuedBytes   int    // how much of chunk is in waiting
+	chunk         []byte // buffer to which new records are appended
+	spareChunk    []byte // replaces chunk while the readers consume it
+	queuedBytes   int    // length of the prefix of chunk that is already in pending
 	pending       []batch
-	sparePending  []batch    // memory for waiting
-	sequences     []sequence // by shard
+	sparePending  []batch    // reusable memory for pending
+	sequences     []sequence // indexed by shard
 	readers       []*Reader
-	commitWaiters []func() // called when safe grows
+	commitWaiters []func() // called once when the commit position advances
 
-	flushMu sync.Mutex // held while they do
+	flushMu sync.Mutex // held while readers consume records
 	flushed atomic.Uint64
 
 	sagas sagaTable
 }
 
-// mode is what is read for each record, and seldom changes.
+// mode holds settings that are read for every record and rarely change.
 type mode struct {
-	asleep          atomic.Bool  // nobody appends to the log
-	hasRemoteReader atomic.Bool  // it takes long until a record is safe
-	patchFrom       atomic.Int32 // see Patch
+	asleep          atomic.Bool  // shards do not append to the log
+	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
+	patchFrom       atomic.Int32 // see EnablePatches
 }
 
-// Wake ends the log's sleep. Shards append to it once they know of that, see engine.WakeLog.
+// Wake activates a log that was created by NewAsleep. Each shard starts appending to it once engine.Engine.WakeLog has
+// been called.
 func (m *mode) Wake() { m.asleep.Store(false) }
 
-// Patch allows records from now on to have patches of small collections of so many bytes or more, see keyspace.Recorder.PatchFrom.
+// EnablePatches allows future records to encode changes to small collections of at least from bytes as patches. See
+// keyspace.Recorder.PatchFrom.
 func (m *mode) EnablePatches(from int32) { m.patchFrom.Store(from) }
 
-// piece is whole records.
+// batch is a run of complete records.
 type batch struct {
 	records []byte
-	end     uint64 // position of the last of them
+	end     uint64 // position of the last record
 }
 
-// New returns an empty log without readers. Without these all records are safe at once.
+// New returns an empty log. As long as it has no readers, every record is committed immediately.
 func New() *Log { return &Log{} }
 
-// NewAsleep returns a log to which nobody appends until Wake.
+// NewAsleep returns a log to which no shard appends until Wake is called.
 func NewAsleep() *Log {
 	l := New()
 	l.asleep.Store(true)
 	return l
 }
 
-// Begin makes the log begin at a position. It must have no records and no readers yet.
+// StartAt sets the position at which the log starts. The log must not have any records or readers yet.
 func (l *Log) StartAt(position uint64) {
 	l.last.Store(position)
 	l.committed.Store(position)
 	l.flushed.Store(position)
 }
 
-// Asleep tells whether nobody appends to the log; nil: there is none.
+// Asleep reports whether shards do not append to the log. A nil log is always asleep.
 func (l *Log) Asleep() bool { return l == nil || l.asleep.Load() }
 
 // Last returns the position of the last record.
 func (l *Log) Last() uint64 { return l.last.Load() }
 
-// Safe returns the position up to which all readers have the log safe.
+// Committed returns the commit position, up to which all readers have stored the log.
 func (l *Log) Committed() uint64 { return l.committed.Load() }
 
-// append appends a record of changes and returns its position. It numbers the parts, and then clears them.
+// append appends a Changes record and returns its position. It assigns sequence numbers to the parts and then clears
+// them.
 func (l *Log) append(parts []Part) uint64 {
 	at := l.write(Changes, parts)
-	clear(parts) // whose operations may be large
+	clear(parts) // do not retain the operations, which may be large
 	return at
 }
 
-// write appends any kind of record. heads are what is between the kind and the parts.
+// write appends a record of any kind and returns its position. heads are written between the kind and the parts.
 func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 	size := headBytes
 	for _, head := range heads {
@@ -124,7 +127,7 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 	return end
 }
 
-// number gives a part its sequence number. The caller holds l.mu.
+// assignSeq gives p the next sequence number of its shard. The caller must hold l.mu.
 func (l *Log) assignSeq(p *Part) {
 	for p.Shard >= len(l.sequences) {
 		l.sequences = append(l.sequences, sequence{})
@@ -137,10 +140,10 @@ func (l *Log) assignSeq(p *Part) {
 	p.Seq = n.seq
 }
 
-// number is the sequence number of a shard's last part.
+// sequence is the epoch and sequence number of a shard's most recent part.
 type sequence struct{ epoch, seq uint64 }
 
-// cut adds the records that no reader has taken yet to waiting. The caller holds l.mu.
+// queueUnread moves the records that no reader has seen yet to l.pending. The caller must hold l.mu.
 func (l *Log) queueUnread() {
 	if n := len(l.chunk); n > l.queuedBytes {
 		l.pending = append(l.pending, batch{l.chunk[l.queuedBytes:n:n], l.last.Load()})
@@ -148,9 +151,9 @@ func (l *Log) queueUnread() {
 	}
 }
 
-// Pass gives new records to the readers. Event loops call it before they check which output may leave, and
-// at the end of a turn. So records for which nobody waits, such as that of an expired key on an idle node,
-// are passed with the next turn. One loop passes the records of all.
+// Flush delivers new records to the readers. Event loops call it before they check which output may be sent, and at the
+// end of each iteration. Records that nothing waits for, such as the expiry of a key on an idle node, are therefore
+// flushed in the next iteration. Whichever loop calls Flush delivers the records of all loops.
 func (l *Log) Flush() {
 	last := l.last.Load()
 	if l.flushed.Load() >= last {
@@ -161,19 +164,20 @@ func (l *Log) Flush() {
 	l.flushLocked(last)
 }
 
-// PassSoon is Pass, unless nothing would be safe at once by that, as a reader is far away. It is for those who call Pass at the
-// end of their turn in any case: so a far reader gets the records of a whole turn together.
+// FlushIfLocal calls Flush unless the log has a remote reader, in which case flushing would not commit anything
+// immediately. The caller must call Flush at the end of its iteration anyway, so that a remote reader receives the
+// records of a whole iteration in one batch.
 func (l *Log) FlushIfLocal() {
 	if !l.hasRemoteReader.Load() {
 		l.Flush()
 	}
 }
 
-// Unsent tells whether there are records that a reader which is far away has not got.
+// HasUnsent reports whether the log has a remote reader and records that have not been flushed.
 func (l *Log) HasUnsent() bool { return l.hasRemoteReader.Load() && l.flushed.Load() < l.last.Load() }
 
-// At calls f with a position. The readers have got all records up to there, and get no others before f returns. It must
-// be quick.
+// Barrier flushes the log and calls f with the flushed position. The readers have received all records up to that
+// position and receive no others until f returns, so f must be quick.
 func (l *Log) Barrier(f func(position uint64)) {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -181,9 +185,9 @@ func (l *Log) Barrier(f func(position uint64)) {
 	f(l.flushed.Load())
 }
 
-// pass passes the records up to a position, or more. The caller holds l.passing.
+// flushLocked delivers at least the records up to the position last. The caller must hold l.flushMu.
 func (l *Log) flushLocked(last uint64) {
-	if l.flushed.Load() >= last { // another goroutine has passed them
+	if l.flushed.Load() >= last { // another goroutine has already flushed them
 		return
 	}
 	l.mu.Lock()
@@ -209,8 +213,8 @@ func (l *Log) flushLocked(last uint64) {
 	l.mu.Unlock()
 }
 
-// Moved calls f once, on any goroutine, as soon as the log is safe up to another position than seen. f must
-// not block, nor use the log.
+// NotifyOnCommit calls f once, on an arbitrary goroutine, as soon as the commit position differs from seen. f must not
+// block or use the log.
 func (l *Log) NotifyOnCommit(seen uint64, f func()) {
 	l.mu.Lock()
 	if l.committed.Load() == seen {
@@ -223,30 +227,32 @@ func (l *Log) NotifyOnCommit(seen uint64, f func()) {
 	}
 }
 
-// Reader takes the records of a log and keeps them safe.
+// Reader consumes the records of a log and reports when it has stored them.
 type Reader struct {
 	log       *Log
 	consume   func(r *Reader, records []byte, end uint64)
 	from      uint64
 	committed uint64 // guarded by log.mu
-	remote    bool   // likewise
+	remote    bool   // guarded by log.mu
 }
 
-// Read adds a reader. take gets all records that are appended from now on, in their order, and the position
-// of the last one. From now on the log is safe only up to r.Safe. One goroutine at a time calls take,
-// usually an event loop: take must not block for long, and use nothing of the log but r.Safe. The records are
-// valid during the call.
+// AddReader adds a reader. consume receives, in order, all records that are appended from now on, together with the
+// position of the last one. From then on the log's commit position cannot pass the position given to r.Commit.
+//
+// consume is called by one goroutine at a time, usually an event loop. It must not block for long, and must not use the
+// log other than through r.Commit. The records are valid only during the call.
 func (l *Log) AddReader(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queueUnread() // so that no piece has records from before
+	l.queueUnread() // so that no batch mixes earlier records with the new reader's
 	last := l.last.Load()
 	r := &Reader{log: l, consume: consume, from: last, committed: last}
 	l.readers = append(slices.Clone(l.readers), r)
 	return r
 }
 
-// ReadOn is Read for functions that At has called: the reader gets all records after the position that these got.
+// AddReaderAtBarrier is like AddReader, but must be called from a function passed to Barrier. The reader receives all
+// records after the barrier's position.
 func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -256,21 +262,24 @@ func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uin
 	return r
 }
 
-// From returns the position from which on the reader gets records.
+// From returns the position after which the reader receives records.
 func (r *Reader) From() uint64 { return r.from }
 
-// Undecided is that of the reader's log.
+// DecidedUpTo returns Log.DecidedUpTo of the reader's log.
 func (r *Reader) DecidedUpTo() uint64 { return r.log.DecidedUpTo() }
 
-// Safe reports that the reader has all records safe up to a position. Any goroutine may call it, also take.
+// Commit reports that the reader has stored all records up to position. It may be called from any goroutine, including
+// from the reader's consume function.
 func (r *Reader) Commit(position uint64) {
 	r.log.updateReaders(func() { r.committed = max(r.committed, position) })
 }
 
-// Far says that the reader is another machine, say: nothing is safe before its answer has come.
+// SetRemote sets whether the reader is remote, for example on another machine, so that it cannot commit a record before
+// a response arrives.
 func (r *Reader) SetRemote(remote bool) { r.log.updateReaders(func() { r.remote = remote }) }
 
-// Close removes the reader, for which no output waits any more. A call of take may still be under way.
+// Close removes the reader, so that output no longer waits for it. A call of its consume function may still be in
+// progress.
 func (r *Reader) Close() {
 	l := r.log
 	l.updateReaders(func() {
@@ -278,8 +287,8 @@ func (r *Reader) Close() {
 	})
 }
 
-// settle changes the readers, and updates up to where the log is safe. That never falls, as a new reader is
-// responsible for later records only.
+// updateReaders runs change under l.mu and recomputes the commit position. The commit position never decreases, because
+// a new reader is only responsible for later records.
 func (l *Log) updateReaders(change func()) {
 	l.mu.Lock()
 	change()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// keeper is a reader that keeps operations, and says nothing of them by itself.
+// testReader collects the operations that it receives, and commits only when the test says so.
 type testReader struct {
 	*Reader
 	t    *testing.T
@@ -35,14 +35,13 @@ func eachPart(records []byte, f func(p *Part) error) error {
 
 func (l *Log) appendText(text string) uint64 { return l.append([]Part{{Operations: []byte(text)}}) }
 
-// TestSafe: the log is safe as far as the slowest of its readers has it, and never less than
-// it was.
+// TestCommitPosition verifies that the commit position follows the slowest reader and never decreases.
 func TestCommitPosition(t *testing.T) {
 	l := New()
 	expect := func(want uint64) {
 		t.Helper()
 		if l.Committed() != want {
-			t.Fatalf("safe up to %d, not %d", l.Committed(), want)
+			t.Fatalf("commit position = %d, want %d", l.Committed(), want)
 		}
 	}
 	first := l.appendText("12345")
@@ -54,13 +53,13 @@ func TestCommitPosition(t *testing.T) {
 	third := l.appendText("de")
 	l.Flush()
 	if string(a.text) != "abcde" || a.end != third || string(b.text) != "de" || b.end != third {
-		t.Fatalf("readers have %q up to %d, and %q up to %d", a.text, a.end, b.text, b.end)
+		t.Fatalf("readers received %q up to %d, and %q up to %d", a.text, a.end, b.text, b.end)
 	}
 	calls := 0
 	l.NotifyOnCommit(first, func() { calls++ })
 	b.Commit(third)
 	if expect(first); calls != 0 {
-		t.Fatal("told of a safety that is not there")
+		t.Fatal("notified before the commit position advanced")
 	}
 	a.Commit(second)
 	expect(second)
@@ -68,14 +67,14 @@ func TestCommitPosition(t *testing.T) {
 	expect(second)
 	a.Close()
 	if expect(third); calls != 1 {
-		t.Fatalf("told %d times", calls)
+		t.Fatalf("notified %d times, want 1", calls)
 	}
 	c.Close()
 	b.Close()
 	expect(l.appendText("more"))
 }
 
-// TestChunks: records are given whole and in their order.
+// TestRecordsAreDeliveredWhole verifies that readers receive complete records, in order, across buffer boundaries.
 func TestRecordsAreDeliveredWhole(t *testing.T) {
 	l := New()
 	var delivered [][]byte
@@ -100,7 +99,7 @@ func TestRecordsAreDeliveredWhole(t *testing.T) {
 				want.Shard, want.Epoch, want.Seq = 2, 1+uint64(i/60), uint64(i%60+1)
 			}
 			if !reflect.DeepEqual(*p, want) || n%2 == 1 && (p.Operations[0] != byte(i) || p.Operations[len(p.Operations)-1] != byte(i)) {
-				t.Errorf("part %d is of shard %d, epoch %d, number %d", n, p.Shard, p.Epoch, p.Seq)
+				t.Errorf("unexpected part %d: shard %d, epoch %d, sequence number %d", n, p.Shard, p.Epoch, p.Seq)
 			}
 			n++
 			return nil
@@ -109,12 +108,12 @@ func TestRecordsAreDeliveredWhole(t *testing.T) {
 		}
 	}
 	if n != 200 {
-		t.Errorf("%d parts", n)
+		t.Errorf("got %d parts, want 200", n)
 	}
 }
 
-// TestSagas: what a saga by messages changes on several shards is one record, made when the
-// first of them commits. What it has undone is in none.
+// TestSagaIsOneRecord verifies that a message-based saga's changes on several shards become one record when the first
+// shard commits, and that changes that were rolled back are not logged.
 func TestSagaIsOneRecord(t *testing.T) {
 	l := New()
 	k := newTestReader(t, l)
@@ -129,16 +128,16 @@ func TestSagaIsOneRecord(t *testing.T) {
 	at := b.end(two, 2, true)
 	l.appendText("later")
 	if again := b.end(two, 1, true); at == 0 || again != at {
-		t.Errorf("the record is at %d and at %d", at, again)
+		t.Errorf("the shards got different positions: %d and %d", at, again)
 	}
 	b.end(one, 2, false)
 	if l.Flush(); string(k.text) != "abclater" || len(l.sagas.live) > 0 {
-		t.Errorf("%q, and %d sagas are left", k.text, len(l.sagas.live))
+		t.Errorf("logged %q, with %d sagas remaining", k.text, len(l.sagas.live))
 	}
 }
 
-// TestPreparedSagas: a saga over nodes is in the log when it is prepared, also one that has changed nothing, and
-// counts from its outcome on. The log is needed from its record on until then.
+// TestPreparedSagas verifies that a saga is logged when it is prepared, even if it changed nothing, and takes effect at
+// its outcome. Until then, the log is needed from its Prepared record onward.
 func TestPreparedSagas(t *testing.T) {
 	l, got := New(), ""
 	l.StartAt(100)
@@ -164,12 +163,12 @@ func TestPreparedSagas(t *testing.T) {
 	l.Prepare(no, nil)
 	l.Prepare(reader, nil)
 	if from >= l.Last() || from < 100 || l.DecidedUpTo() != from {
-		t.Errorf("needed from %d and %d on", from, l.DecidedUpTo())
+		t.Errorf("DecidedUpTo returned %d and then %d", from, l.DecidedUpTo())
 	}
 	l.Decide(yes, true)
 	at := l.Last()
 	if b.end(yes, 2, true) != at || b.end(yes, 1, true) != at {
-		t.Error("the shards have another position than the outcome")
+		t.Error("the shards' position differs from that of the outcome")
 	}
 	l.Decide(no, false)
 	b.end(no, 1, false)
@@ -177,11 +176,11 @@ func TestPreparedSagas(t *testing.T) {
 	l.Flush()
 	want := "1:1:x(1.0 a)(2.0 b) 1:2:(1.0 c) 1:3: 2:1:(1.1 )(2.1 ) 3:2: 2:3: "
 	if got != want || len(l.sagas.live) > 0 || l.DecidedUpTo() != l.Last() || l.Committed() != l.Last() {
-		t.Errorf("%q, want %q; %d sagas are left", got, want, len(l.sagas.live))
+		t.Errorf("logged %q, want %q; %d sagas remain", got, want, len(l.sagas.live))
 	}
 }
 
-// TestHeld: output waits in its order for the highest position before it.
+// TestOutputQueue verifies that output is released in order, once its own position and all earlier ones are committed.
 func TestOutputQueue(t *testing.T) {
 	var h OutputQueue
 	h.Add([]byte("a"), 10)
@@ -193,21 +192,21 @@ func TestOutputQueue(t *testing.T) {
 		want string
 	}{{9, ""}, {10, "ab"}, {19, ""}, {20, "c"}} {
 		if got := string(h.Release(step.safe)); got != step.want {
-			t.Errorf("safe up to %d: %q may leave, not %q", step.safe, got, step.want)
+			t.Errorf("Release(%d) = %q, want %q", step.safe, got, step.want)
 		}
 	}
 	if h.Empty() || h.Len() != 0 {
-		t.Error("a reply of no bytes does not wait")
+		t.Error("an empty reply is not queued")
 	}
 	for i := range 10 * maxParts {
 		h.Add([]byte{byte(i)}, 30+uint64(i))
 	}
 	if got := h.Release(30 + 10*maxParts); len(got) != 10*maxParts || got[9] != 9 || !h.Empty() {
-		t.Errorf("%d bytes may leave", len(got))
+		t.Errorf("released %d bytes", len(got))
 	}
 }
 
-// branches has the branches of sagas as engines would.
+// branches holds the branches of sagas, as engines would.
 type branches struct {
 	log *Log
 	all map[branchAt]*Branch

@@ -6,27 +6,28 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Origin tells where the data of a shard has come from when it opens.
+// Origin says where a shard's data came from when the shard was opened.
 type Origin byte
 
-// The values must never change, as they are on disks.
+// These values are stored on disk and must never change.
 const (
-	Empty    Origin = iota // it has none yet
-	Retained               // this node had it before, under another epoch
-	Moved                  // a move has brought it, see Incoming
-	// Taken: this node had a copy of it, and takes over from the node that had the shard. The log does not have this data.
+	Empty    Origin = iota // the shard has no data yet
+	Retained               // this node already held the data under another epoch
+	Moved                  // the data arrived by a shard move; see MoveData
+	// Promoted means that this node was a replica of the shard and has become its primary. The log does not contain the
+	// data.
 	Promoted
 )
 
-// Opening tells with which data a shard opens.
+// OpenInfo describes the data with which a shard is opened.
 type OpenInfo struct {
 	First, Slots int
-	Seed         uint64 // of the hashes of its keys
+	Seed         uint64 // seed of the key hash function
 	From         Origin
 	Move         uint64
 }
 
-// Encode returns the operations of a part of Opened.
+// Encode returns the payload of an Opened record's part.
 func (o *OpenInfo) Encode() []byte {
 	b := binary.AppendUvarint([]byte{byte(o.From)}, o.Move)
 	b = binary.AppendUvarint(b, uint64(o.First))
@@ -34,7 +35,7 @@ func (o *OpenInfo) Encode() []byte {
 	return binary.AppendUvarint(b, o.Seed)
 }
 
-// ParseOpening reads the operations of a part of Opened.
+// ParseOpenInfo decodes the payload of an Opened record's part.
 func ParseOpenInfo(b []byte) (o OpenInfo, err error) {
 	if len(b) == 0 || Origin(b[0]) > Promoted {
 		return o, errRecord

@@ -2,53 +2,56 @@ package changelog
 
 import "github.com/troupedb/troupe/shard/data/bulk"
 
-// Held is a queue of output, each part of which waits for the log to be safe up to a position. The zero value is
-// empty.
+// OutputQueue is a queue of output in which each part waits for the log to be committed up to some position. The zero
+// value is an empty queue.
 type OutputQueue struct {
 	buf      []byte
 	parts    []outputPart
-	released int // bytes of buf that Take has returned
+	released int // bytes of buf that Release has already returned
 }
 
-// Limits tell when so much waits for a log that connections are not read.
+// Limits sets how much may wait for the log before the node stops reading from connections.
 type Limits struct {
-	Output      int    // bytes of output that one connection holds
-	TotalOutput int64  // and all connections of a node
-	Uncommitted uint64 // bytes of records that are not safe
+	Output      int    // bytes of output queued for one connection
+	TotalOutput int64  // bytes of output queued for all connections of the node
+	Uncommitted uint64 // bytes of records that are not committed yet
 }
 
-// Crowded tells whether a connection that holds output is not to be read. all is how many bytes those of the node hold. One
-// that holds none has no part in it, and is read.
+// Exceeded reports whether the node should stop reading from a connection that has output in queue. total is the number
+// of bytes queued for all connections of the node. A connection without queued output does not add to the backlog and
+// is always read.
 func (m Limits) Exceeded(queue *OutputQueue, total int64, l *Log) bool {
-	committed := l.Committed() // first, so that it is not beyond the last
+	committed := l.Committed() // loaded first, so that it cannot exceed l.Last()
 	return queue.Len() >= m.Output || total >= m.TotalOutput || l.Last()-committed >= m.Uncommitted
 }
 
-// part is output that waits for one position.
+// outputPart is a range of output that waits for one position.
 type outputPart struct {
-	end   int // in buf
+	end   int // offset in buf
 	after uint64
 }
 
-// keptHeld is up to how many bytes a queue's memory is worth to be used again.
+// maxReusedQueueBytes is the largest buffer capacity with which a queue is worth reusing.
 const maxReusedQueueBytes = 16 << 10
 
-// Reset empties the queue, and tells whether it is worth to be used again.
+// Reset empties the queue and reports whether it is small enough to be worth reusing.
 func (h *OutputQueue) Reset() bool {
 	*h = OutputQueue{buf: h.buf[:0], parts: h.parts[:0]}
 	return cap(h.buf) <= maxReusedQueueBytes
 }
 
-// maxParts bounds the number of parts. After that, output is added to the last part.
+// maxParts limits the number of parts. Further output is merged into the last part.
 const maxParts = 64
 
-// Empty tells whether there are no parts, not even one without bytes, for a reply that is not sent.
+// Empty reports whether the queue has no parts. A part without bytes, which stands for a suppressed reply, still
+// counts.
 func (h *OutputQueue) Empty() bool { return len(h.parts) == 0 }
 
-// Len returns how many bytes wait.
+// Len returns the number of queued bytes.
 func (h *OutputQueue) Len() int { return len(h.buf) - h.released }
 
-// Add appends output that must not leave before the log is safe up to after, nor before earlier output.
+// Add appends output that must not be sent before the log is committed up to the position after, nor before earlier
+// output.
 func (h *OutputQueue) Add(out []byte, after uint64) {
 	if h.released > len(h.buf)/2 {
 		h.buf = h.buf[:copy(h.buf, h.buf[h.released:])]
@@ -65,8 +68,8 @@ func (h *OutputQueue) Add(out []byte, after uint64) {
 	h.parts = append(h.parts, outputPart{len(h.buf), after})
 }
 
-// Take removes and returns the output that may leave when the log is safe up to a position. It is valid until
-// Add.
+// Release removes and returns the output that may be sent at the given commit position. The result is valid until the
+// next Add.
 func (h *OutputQueue) Release(committed uint64) []byte {
 	n := 0
 	for n < len(h.parts) && h.parts[n].after <= committed {

@@ -9,67 +9,69 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// A record is its length (4 bytes, little endian, without these), its kind (1 byte, see also ofOther) and its parts, one for each
-// shard that it is about. A record of a prepared saga has the saga's ID and attempt before them, and a text for
-// the participant. A part is
+// A record consists of its length (4 bytes, little endian, not counting the length itself), its kind (1 byte, see also
+// inheritedFlag) and one part for each shard that it affects. In the records of a prepared saga, the parts are preceded
+// by the saga's ID, its attempt and the participant's metadata.
 //
-//	the shard's number, its epoch, its sequence number, its time, the length of
-//
-// (all varints) its operations, which keyspace.Import carries out. Sequence numbers count the parts of a shard
-// under an epoch, from 1 on. The time is the shard's, in Unix milliseconds.
+// A part consists of five varints (shard number, epoch, sequence number, time and length of the operations), followed
+// by the operations, which keyspace.Import applies. Sequence numbers count the parts of a shard within an epoch,
+// starting at 1. The time is the shard's, in Unix milliseconds.
 const (
 	headBytes   = 5
 	maxSagaHead = 4 * binary.MaxVarintLen64
 	maxPartHead = 5 * binary.MaxVarintLen64
 )
 
-// Kind tells what a record says. The values must never change, as they are on disks.
+// Kind is the type of a record. The values are stored on disk and must never change.
 type Kind byte
 
 const (
-	// Changes: of a command, an inline transaction or a saga that has committed.
+	// Changes holds the changes of a command, an inline transaction or a committed saga.
 	Changes Kind = iota
-	// Prepared: a saga has changed this, and may still commit or abort.
+	// Prepared holds the changes of a saga that may still commit or abort.
 	Prepared
-	// Committed: a prepared saga has committed. Its changes count from here on. The parts have no operations.
+	// Committed records that a prepared saga has committed. Its changes take effect at this record, whose parts have no
+	// operations.
 	Committed
-	// Aborted: a prepared saga has aborted.
+	// Aborted records that a prepared saga has aborted.
 	Aborted
-	// Opened: the node has a shard from now on, under the part's epoch. The operations are an Opening.
+	// Opened records that the node has become a shard's primary, under the part's epoch. The payload is an OpenInfo.
 	Opened
-	// Closed: another node has the shard.
+	// Closed records that another node has become the shard's primary.
 	Closed
-	// Arriving: a shard begins to move to this node. The part's epoch is the number of the move, as of Incoming. The
-	// operations are an Opening.
+	// MoveStarted records that a shard has started moving to this node. As in MoveData, the part's epoch field holds
+	// the move number. The payload is an OpenInfo.
 	MoveStarted
-	// Incoming: data of a shard that moves to this node. It counts once the shard is Opened with that.
+	// MoveData holds data of a shard that is moving to this node. The data takes effect once an Opened record refers to
+	// the move.
 	MoveData
-	// Arrived: all data of the move has come that an Arriving has begun. The part's epoch is its number.
+	// MoveFinished records that all data of a move has arrived. The part's epoch field holds the move number.
 	MoveFinished
-	// Expired: nobody can ask any more for the outcomes that were recorded up to Record.Until, except for those that were
-	// recorded again since. It has that position (8 bytes, little endian) and no parts.
+	// OutcomesExpired records that the saga outcomes logged up to Record.Until can no longer be queried, except for
+	// those that have been logged again since. It contains that position (8 bytes, little endian) and no parts.
 	OutcomesExpired
 	numKinds
 )
 
-// ofOther is added to the kind of a record of a saga whose Saga.Of is not 0. That comes before the saga's ID then.
+// inheritedFlag is set in the kind of a saga's record if Saga.InheritedFrom is not 0. That value then precedes the
+// saga's ID.
 const inheritedFlag Kind = 1 << 7
 
-// ofSaga tells whether records of this kind name a saga.
+// hasSaga reports whether records of this kind identify a saga.
 func (k Kind) hasSaga() bool { return k == Prepared || k == Committed || k == Aborted }
 
-// Record is a record of the log.
+// Record is a decoded log record.
 type Record struct {
 	Kind     Kind
-	Saga     Saga   // of a prepared saga
-	Metadata []byte // of a prepared saga, see Log.Prepare
-	Until    uint64 // of an Expired record
-	End      int    // where it ends in the records
+	Saga     Saga   // set for Prepared, Committed and Aborted
+	Metadata []byte // set for Prepared; see Log.Prepare
+	Until    uint64 // set for OutcomesExpired
+	End      int    // offset of the record's end in the decoded buffer
 	parts    []byte
-	part     Part // memory for Parts
+	part     Part // reused by Parts
 }
 
-// Part has the changes of a record on one shard.
+// Part holds the changes that a record makes to one shard.
 type Part struct {
 	Shard      int
 	Epoch      uint64
@@ -89,7 +91,7 @@ func (p *Part) append(b []byte) []byte {
 
 var errRecord = errors.New("changelog: malformed record")
 
-// Opens tells whether one of the records is Opened.
+// ContainsOpened reports whether records contains an Opened record.
 func ContainsOpened(records []byte) bool {
 	for at := 0; at+headBytes <= len(records); at += 4 + int(binary.LittleEndian.Uint32(records[at:])) {
 		if Kind(records[at+4]) == Opened {
@@ -99,7 +101,7 @@ func ContainsOpened(records []byte) bool {
 	return false
 }
 
-// Each calls f with each record. It is valid during the call.
+// Each decodes records and calls f for each one. The Record is valid only during the call.
 func Each(records []byte, f func(r *Record) error) error {
 	var r Record
 	for at := 0; at < len(records); at = r.End {
@@ -149,7 +151,7 @@ func (r *Record) parseSaga(inherited bool) bool {
 	return true
 }
 
-// Parts calls f with each part of the record. It is valid during the call.
+// Parts calls f for each part of the record. The Part is valid only during the call.
 func (r *Record) Parts(f func(p *Part) error) error {
 	p := &r.part
 	for rest := r.parts; len(rest) > 0; {
@@ -164,17 +166,17 @@ func (r *Record) Parts(f func(p *Part) error) error {
 	return nil
 }
 
-// Copy is what the record of a prepared saga has, in memory of its own.
+// RecordCopy holds the contents of a Prepared record in memory of its own.
 type RecordCopy struct {
 	Metadata []byte // see Log.Prepare
 	Parts    []Part
 	buf      []byte
 }
 
-// Size returns how many bytes of memory the copy has, besides its list of parts.
+// Size returns the number of bytes that the copy occupies, not counting the Parts slice.
 func (c *RecordCopy) Size() int { return cap(c.buf) }
 
-// Set makes c a copy of the record. It uses c's memory again.
+// Set makes c a copy of r, reusing c's memory.
 func (c *RecordCopy) Set(r *Record) error {
 	n := len(r.Metadata)
 	c.buf = append(append(slices.Grow(c.buf[:0], n+len(r.parts)), r.Metadata...), r.parts...)

@@ -6,44 +6,46 @@ import (
 	"sync"
 )
 
-// The changes of a saga by messages may still be undone, while others change other keys of its shards. So they
-// are kept apart until the saga commits. Then all its changes on this node become one record, before the first
-// of its keys is unlocked.
+// The changes of a message-based saga can still be rolled back while other commands change other keys on the same
+// shards, so they are buffered until the saga commits. All its changes on this node then become one record, before the
+// first of its keys is unlocked.
 //
-// A saga over nodes is prepared before it commits, and must be able to commit even if this node's process ends
-// in between. So its changes become a record when it is prepared, and another one when its outcome is known.
+// A saga that spans nodes is prepared before it commits, and must be able to commit even if this node's process dies in
+// between. Its changes are therefore logged when it is prepared, and a second record is logged once its outcome is
+// known.
 
-// Saga is one attempt of a saga.
+// Saga identifies one attempt of a saga.
 type Saga struct {
 	ID, Attempt uint64
-	// Of is the process whose part of the saga this is, if the node has taken that over; 0: it is the node's own.
+	// InheritedFrom is the incarnation that originally took part in the saga, if this node took over that part in a
+	// failover. It is 0 for the node's own sagas.
 	InheritedFrom uint64
 }
 
-// sagas has the running sagas that have changed something on this node, or are prepared.
+// sagaTable holds the running sagas that have changed data on this node or are prepared.
 type sagaTable struct {
 	mu    sync.Mutex
 	live  map[Saga]*sagaChanges
 	spare []*sagaChanges
 }
 
-// The memory of maxSpare sagas is used again, if it is at most keptBytes each.
+// Up to maxSpare sagaChanges are kept for reuse, each with at most maxReusedSagaBytes of memory.
 const (
 	maxSpare           = 16
 	maxReusedSagaBytes = 64 << 10
 )
 
-// changed has the changes of a saga.
+// sagaChanges buffers the changes of one saga.
 type sagaChanges struct {
 	id           Saga
-	parts        []Part // in the order of the changes
-	ops          []byte // memory for their operations
-	commitPos    uint64 // position of the record by which they count, 0: there is none yet
-	openBranches int    // shards that it has changed and on which it has not ended
-	preparePos   uint64 // position of its Prepared, 0: there is none
+	parts        []Part // in the order in which the changes were made
+	ops          []byte // backing memory for the operations of parts
+	commitPos    uint64 // position of the record that commits the changes, or 0 if there is none yet
+	openBranches int    // number of changed shards on which the saga has not ended
+	preparePos   uint64 // position of the Prepared record, or 0 if there is none
 }
 
-// of returns the saga's changes. The caller holds the mutex.
+// getOrCreate returns the changes of the saga id. The caller must hold s.mu.
 func (s *sagaTable) getOrCreate(id Saga) *sagaChanges {
 	c := s.live[id]
 	if c == nil {
@@ -56,7 +58,7 @@ func (s *sagaTable) getOrCreate(id Saga) *sagaChanges {
 	return c
 }
 
-// reuse takes the last of a list of spare values, or returns a new one.
+// popOrNew removes and returns the last spare value, or allocates one if there is none.
 func popOrNew[T any](spare *[]*T) *T {
 	last := len(*spare) - 1
 	if last < 0 {
@@ -67,7 +69,7 @@ func popOrNew[T any](spare *[]*T) *T {
 	return v
 }
 
-// keep returns a copy of operations.
+// copyOps returns a copy of ops, in c's buffer if it fits.
 func (c *sagaChanges) copyOps(ops []byte) []byte {
 	from := len(c.ops)
 	if from+len(ops) > maxReusedSagaBytes {
@@ -77,7 +79,7 @@ func (c *sagaChanges) copyOps(ops []byte) []byte {
 	return c.ops[from:]
 }
 
-// drop forgets a saga if it has ended everywhere.
+// removeIfFinished removes a saga that has ended on all shards and is not awaiting a decision.
 func (s *sagaTable) removeIfFinished(c *sagaChanges) {
 	if c.openBranches > 0 || c.preparePos != 0 {
 		return
@@ -89,7 +91,7 @@ func (s *sagaTable) removeIfFinished(c *sagaChanges) {
 	}
 }
 
-// add adds changes of a saga on a shard to its branch there.
+// addSagaChanges buffers the changes p that a saga has made on the shard of branch b.
 func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -102,8 +104,8 @@ func (l *Log) addSagaChanges(b *Branch, id Saga, p Part) {
 	c.parts = append(c.parts, p)
 }
 
-// end ends a saga on one of its shards. With commit, the first call appends one record of its changes on all
-// shards, and all calls return the position of that.
+// endBranch ends a saga on one of its shards. On commit, the first call appends a single record with the changes on all
+// shards, and every call returns the position of that record.
 func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -119,7 +121,7 @@ func (l *Log) endBranch(c *sagaChanges, shard int, commit bool) (at uint64) {
 	return at
 }
 
-// count appends the record by which a saga's changes count.
+// writeCommit appends the record that makes a saga's changes take effect.
 func (l *Log) writeCommit(c *sagaChanges) {
 	if c.preparePos == 0 {
 		c.commitPos = l.append(c.parts)
@@ -129,9 +131,9 @@ func (l *Log) writeCommit(c *sagaChanges) {
 	c.parts = c.parts[:0]
 }
 
-// Prepare records that a saga is prepared, with its changes on this node. It must not change anything after that.
-// about is what its participant must know after a restart. It returns the record's position. Conclude must
-// follow.
+// Prepare logs that a saga is prepared, along with its changes on this node, and returns the record's position.
+// metadata is what the participant needs to know after a restart. The saga must not make further changes, and Decide
+// must be called later.
 func (l *Log) Prepare(id Saga, metadata []byte) (at uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -143,8 +145,8 @@ func (l *Log) Prepare(id Saga, metadata []byte) (at uint64) {
 	return c.preparePos
 }
 
-// Conclude records how a saga ends, before its shards hear of that: who waits for the log from then on waits for this
-// record too. An abort is only recorded if the saga was prepared.
+// Decide logs the outcome of a saga. It is called before the saga's shards learn the outcome, so that anything that
+// waits for the log from then on also waits for this record. An abort is logged only if the saga was prepared.
 func (l *Log) Decide(id Saga, commit bool) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -162,12 +164,12 @@ func (l *Log) Decide(id Saga, commit bool) {
 	l.sagas.removeIfFinished(c)
 }
 
-// Remind records again that a saga has committed, as the record of that may be removed.
+// RewriteCommit logs again that a saga has committed, because the original record may be removed.
 func (l *Log) RewriteCommit(id Saga) { l.writeSaga(Committed, id, nil, nil) }
 
-// ExpireOutcomes records that all outcomes in the log are obsolete, except for those that needed returns. Without such
-// records, a process that reads the log would have to remember every transaction in it. It returns the number of bytes
-// by which the log has grown meanwhile.
+// ExpireOutcomes logs that all outcomes in the log are obsolete, except for those that needed returns. Without such
+// records, a process that reads the log would have to remember every transaction in it. ExpireOutcomes returns the
+// number of bytes by which the log grew during the call.
 func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
 	until := l.Last()
 	for _, id := range needed() {
@@ -176,8 +178,8 @@ func (l *Log) ExpireOutcomes(needed func() []Saga) (bytes uint64) {
 	return l.write(OutcomesExpired, nil, binary.LittleEndian.AppendUint64(nil, until)) - until
 }
 
-// Restore is Prepare for a saga whose record was written by an earlier process, at a position. Its changes have
-// been made again, see Shard.Begin.
+// RestorePrepared is like Prepare for a saga whose record a previous incarnation wrote at position. The caller must
+// already have reapplied the saga's changes; see Shard.BeginSaga.
 func (l *Log) RestorePrepared(id Saga, position uint64) {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -188,12 +190,12 @@ func (l *Log) RestorePrepared(id Saga, position uint64) {
 	}
 }
 
-// Undecided returns the position up to which no record is that of a saga still without an outcome.
+// DecidedUpTo returns the position up to which the log contains no Prepared record of an undecided saga.
 func (l *Log) DecidedUpTo() uint64 {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
 	first := l.Last()
-	for _, c := range l.sagas.live { // the order has no effect
+	for _, c := range l.sagas.live { // iteration order does not matter
 		if c.preparePos != 0 {
 			first = min(first, c.preparePos-1)
 		}
@@ -208,7 +210,7 @@ func (l *Log) writeSaga(kind Kind, id Saga, metadata []byte, parts []Part) uint6
 	return l.write(kind, parts, head, metadata)
 }
 
-// AppendSaga appends a record of a prepared saga to records that are in no log.
+// AppendSaga appends a record of a prepared saga to records, which is a plain buffer and not part of a Log.
 func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Part) []byte {
 	kind, head := sagaHead(nil, kind, id, metadata)
 	b := append(append(append(records, 0, 0, 0, 0, byte(kind)), head...), metadata...)
@@ -219,7 +221,7 @@ func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Par
 	return b
 }
 
-// sagaHead returns the kind of a saga's record, and appends to head what that has before about.
+// sagaHead returns the kind of a saga's record, and head extended with the fields that precede the metadata.
 func sagaHead(head []byte, kind Kind, id Saga, metadata []byte) (Kind, []byte) {
 	if id.InheritedFrom != 0 {
 		kind |= inheritedFlag

@@ -7,42 +7,42 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// keyPositions is how many positions a shard keeps for its keys, by their hashes. A read waits for the last
-// change of any key with the same hash modulo this.
+// keyPositions is the number of hash buckets for which a shard tracks the position of the last change. A read waits for
+// the last change to any key in its bucket.
 const keyPositions = 1024
 
-// Shard collects the changes of one shard for the log. The owner of the shard's mailbox uses it. Changes become
-// a record at the end of the command or the transaction.
+// Shard collects the changes of one shard and turns them into a log record at the end of each command or transaction.
+// Only the holder of the shard's mailbox lock may use it.
 type Shard struct {
-	keyspace.Observer // takes the present changes: own or theirs
+	keyspace.Observer // the active recorder: commandRecorder or sagaRecorder
 	log               *Log
 	number            int
 	epoch             uint64
 	ks                *keyspace.Keyspace
-	stopObserving     func()             // ends the observation of ks
+	stopObserving     func()             // unregisters the Shard as an observer of ks
 	commandRecorder   *keyspace.Recorder // changes of commands and inline transactions
-	sagaRecorder      *keyspace.Recorder // changes of the saga by messages that runs, nil: none does
-	branches          *Branch            // a list of the sagas by messages that have changed something here
-	savedAllKeys      bool               // touched.whole as of Begin
+	sagaRecorder      *keyspace.Recorder // changes of the running message-based saga, or nil
+	branches          *Branch            // linked list of the message-based sagas that have changed this shard
+	savedAllKeys      bool               // touched.allKeys at the time of BeginSaga
 	touched           touchedKeys        // scratch
 	parts             []Part             // scratch
 	positions
 }
 
-// positions are the positions that a shard's replies depend on.
+// positions holds the log positions on which a shard's replies depend.
 type positions struct {
-	last uint64               // of the last record
-	all  uint64               // of the last change of all keys together
-	keys [keyPositions]uint64 // of the last changes of keys
+	last uint64               // the shard's last record
+	all  uint64               // the last change that affected all keys
+	keys [keyPositions]uint64 // the last change in each hash bucket
 }
 
-// touched tells which keys a record changes.
+// touchedKeys identifies the keys that a record changes.
 type touchedKeys struct {
-	buckets []uint16 // indexes in positions.keys
-	allKeys bool     // all of them
+	buckets []uint16 // indexes into positions.keys
+	allKeys bool     // every key counts as changed
 }
 
-// Shard returns the Shard with this number, nil if there is no log. Call Follow first.
+// Shard returns a new Shard with the given number, or nil if l is nil. Call Attach before using it.
 func (l *Log) Shard(number int) *Shard {
 	if l == nil {
 		return nil
@@ -53,7 +53,7 @@ func (l *Log) Shard(number int) *Shard {
 // Log returns the log that the shard's records go to.
 func (s *Shard) Log() *Log { return s.log }
 
-// Follow makes ks the shard's data. The log has its changes from now on, not its present data.
+// Attach makes ks the shard's keyspace. Subsequent changes to ks are logged, but its current contents are not.
 func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	if s.stopObserving != nil {
 		s.stopObserving()
@@ -65,7 +65,7 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	s.Observer, s.stopObserving = s.commandRecorder, ks.Observe(s)
 }
 
-// Open records that the node has the shard, under the epoch of the records that follow.
+// Open logs that the node is the shard's primary under epoch, which the following records carry.
 func (s *Shard) Open(epoch uint64, from Origin, move uint64) {
 	s.epoch = epoch
 	first, slots, seed := s.ks.Params()
@@ -75,23 +75,23 @@ func (s *Shard) Open(epoch uint64, from Origin, move uint64) {
 	s.all = s.last
 }
 
-// Join makes the shard append to the log, with all that ks has left out. Its epoch is as of Open.
+// AttachAtEpoch is like Attach, but also sets the epoch without logging an Opened record.
 func (s *Shard) AttachAtEpoch(ks *keyspace.Keyspace, epoch uint64) {
 	s.epoch = epoch
 	s.Attach(ks)
 }
 
-// Close records that another node has the shard.
+// Close logs that another node has become the shard's primary.
 func (s *Shard) Close() { s.log.write(Closed, []Part{s.part(nil)}) }
 
-// Arriving records that a move begins to bring the shard to this node. What it brings will be in ks.
+// LogMoveStarted logs that the shard has started moving to this node. ks is the keyspace that will receive the data.
 func (s *Shard) LogMoveStarted(move uint64, ks *keyspace.Keyspace) {
 	first, slots, seed := ks.Params()
 	o := OpenInfo{First: first, Slots: slots, Seed: seed, From: Moved, Move: move}
 	s.log.write(MoveStarted, []Part{{Shard: s.number, Epoch: move, Operations: o.Encode()}})
 }
 
-// Bring records that the node has a shard from now on, under this epoch, with the data in ks.
+// LogShardData logs all data in ks, followed by a record that opens the shard with that data under epoch.
 func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	const move, chunk = 1, 1 << 20
 	s := &Shard{log: l, number: shard, epoch: epoch, ks: ks}
@@ -110,19 +110,19 @@ func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	l.Flush()
 }
 
-// Incoming records data of the move. now is the shard's time.
+// LogMoveData logs data that a move has delivered. now is the shard's time in Unix milliseconds.
 func (s *Shard) LogMoveData(move uint64, now int64, ops []byte) {
 	s.log.write(MoveData, []Part{{Shard: s.number, Epoch: move, Time: now, Operations: ops}})
 }
 
-// Arrived records that all data of the move is here.
+// LogMoveFinished logs that all data of the move has arrived.
 func (s *Shard) LogMoveFinished(move uint64) {
 	s.log.write(MoveFinished, []Part{{Shard: s.number, Epoch: move}})
 }
 
-// Settled tells whether all changes of the log's records have been made final on the shard: those of a saga have
-// not while its record is there, as it has committed on another shard, and it still holds its keys here. What is
-// copied of the shard then is exact at the log's position.
+// CaughtUp reports whether all logged changes are final on this shard, so that a snapshot taken now is consistent with
+// the log's position. That is not the case while a saga has committed on another shard, and is therefore in the log,
+// but still holds its keys here.
 func (s *Shard) CaughtUp() bool {
 	l := s.log
 	l.sagas.mu.Lock()
@@ -160,16 +160,17 @@ func (s *Shard) Swapped(a, b int) {
 	s.Observer.Swapped(a, b)
 }
 
-// part returns operations as the shard's part of a record.
+// part wraps ops in a Part for this shard.
 func (s *Shard) part(ops []byte) Part {
 	return Part{Shard: s.number, Epoch: s.epoch, Time: s.ks.Now(), Operations: ops}
 }
 
-// Done appends a record of the changes since the last one, and returns its position; 0: there were none.
+// AppendRecord appends a record of the changes since the previous record and returns its position, or 0 if there were
+// no changes.
 func (s *Shard) AppendRecord() uint64 {
 	s.touched.addFrom(s.commandRecorder)
 	ops := s.commandRecorder.Drain()
-	if len(ops) == 0 { // as after each command that only reads, or whose changes were undone
+	if len(ops) == 0 { // the command only read, or its changes were rolled back
 		s.touched.clear()
 		return 0
 	}
@@ -178,8 +179,8 @@ func (s *Shard) AppendRecord() uint64 {
 	return s.last
 }
 
-// Together appends one record of the changes of several shards since their last ones, and returns its
-// position; 0: there were none. The caller owns the shards, which have the same log.
+// AppendCombined appends a single record with the pending changes of several shards and returns its position, or 0 if
+// there were no changes. The shards must share one log, and the caller must hold all their mailbox locks.
 func AppendCombined(shards []*Shard) (at uint64) {
 	first := shards[0]
 	first.parts = first.parts[:0]
@@ -204,7 +205,7 @@ func AppendCombined(shards []*Shard) (at uint64) {
 	return at
 }
 
-// locate adds the keys that r has recorded.
+// addFrom adds the keys that r has recorded.
 func (t *touchedKeys) addFrom(r *keyspace.Recorder) {
 	r.EachTouched(func(k *keyspace.Key) {
 		if len(t.buckets) < keyPositions {
@@ -215,7 +216,7 @@ func (t *touchedKeys) addFrom(r *keyspace.Recorder) {
 	})
 }
 
-// changed updates the positions of the keys in t, after their record was appended, and clears t.
+// advance notes that the keys in t were changed by the record at position at, and clears t.
 func (p *positions) advance(t *touchedKeys, at uint64) {
 	for _, i := range t.buckets {
 		p.keys[i] = at
@@ -229,7 +230,8 @@ func (p *positions) advance(t *touchedKeys, at uint64) {
 
 func (t *touchedKeys) clear() { t.buckets, t.allKeys = t.buckets[:0], false }
 
-// Depend makes a reply depend on the last change of its key, or of the shard if k has no name.
+// AddDependency makes a reply wait for the last change to the key k, or for the last change to the shard if k has no
+// name.
 func (s *Shard) AddDependency(k *keyspace.Key, out *reply.Writer) {
 	committed := s.log.Committed()
 	if s.last <= committed {

@@ -13,12 +13,12 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// rig is a shard with a log that is only safe when the test says so.
+// fixture is a shard whose log commits only when the test says so.
 type fixture struct {
 	*enginetest.Harness
 	log    *changelog.Log
 	reader *changelog.Reader
-	copy   *keyspace.Keyspace // what the records make
+	copy   *keyspace.Keyspace // built from the log's records
 	in     *keyspace.Import
 	seq    uint64
 }
@@ -29,7 +29,7 @@ func newFixture(t *testing.T) *fixture {
 		if err := changelog.Each(records, func(rec *changelog.Record) error {
 			return rec.Parts(func(p *changelog.Part) error {
 				if r.seq++; p.Shard != 3 || p.Epoch != 1 || p.Seq != r.seq || p.Time != r.Now {
-					t.Errorf("record %d is %+v", r.seq, p)
+					t.Errorf("unexpected record %d: %+v", r.seq, p)
 				}
 				return r.in.Apply(p.Operations)
 			})
@@ -46,7 +46,7 @@ func newFixture(t *testing.T) *fixture {
 	return r
 }
 
-// after runs a command and returns which position its reply depends on.
+// after runs a command and returns the position on which its reply depends.
 func (r *fixture) after(args ...string) uint64 {
 	out := reply.Writer{Proto: reply.RESP2}
 	q := engine.Request{Cmd: r.Table.Lookup([]byte(args[0])), Out: &out, Now: r.Now}
@@ -63,14 +63,14 @@ func (r *fixture) after(args ...string) uint64 {
 	return out.After
 }
 
-// TestDependence: the reply to a write depends on its record, and so does that to whoever
-// sees what was written, but nobody else's.
+// TestReplyDependencies verifies that the reply to a write, and any reply that reveals the write, depends on its
+// record, and that other replies do not.
 func TestReplyDependencies(t *testing.T) {
 	r := newFixture(t)
 	expect := func(got, want uint64) {
 		t.Helper()
 		if got != want {
-			t.Errorf("depends on %d, not on %d", got, want)
+			t.Errorf("reply depends on position %d, want %d", got, want)
 		}
 	}
 	set := r.after("SET", "a", "1")
@@ -90,7 +90,7 @@ func TestReplyDependencies(t *testing.T) {
 	expect(r.after("GET", "c"), flush)
 }
 
-// TestCopy: whoever carries out the log's records has the shard's data.
+// TestRecordsReproduceShard verifies that applying the log's records reproduces the shard's data.
 func TestRecordsReproduceShard(t *testing.T) {
 	r := newFixture(t)
 	for _, line := range []string{
@@ -111,8 +111,8 @@ func TestRecordsReproduceShard(t *testing.T) {
 	}
 }
 
-// TestReload: DEBUG RELOAD makes a small collection of a large one that has shrunk. The log must have that, or the next
-// patch does not fit.
+// TestReloadLogsReencodedValues covers DEBUG RELOAD turning a large collection that has shrunk into a small one. That
+// must be logged, or the next patch would not apply.
 func TestReloadLogsReencodedValues(t *testing.T) {
 	r := newFixture(t)
 	r.log.EnablePatches(1)
@@ -129,5 +129,5 @@ func TestReloadLogsReencodedValues(t *testing.T) {
 	}
 	r.Engine.Flush()
 	r.after("HSET", "h", "b", "2")
-	r.log.Flush() // whose reader carries the records out
+	r.log.Flush() // the reader fails the test if a record does not apply
 }

@@ -20,14 +20,15 @@ const (
 	tempSuffix       = ".new"
 )
 
-// about is what a checkpoint says of its shard. Its first frame has the data up to Time, and its last one has all.
+// checkpointMeta describes the shard in a checkpoint. The checkpoint's first frame has the fields up to Time, and its
+// last frame has all of them.
 type checkpointMeta struct {
 	Shard, First, Slots int
 	Seed                uint64
 	Epoch               uint64
-	Time                int64  // the shard's, Unix milliseconds
-	Position            uint64 // of the log, at which the checkpoint is exact
-	LogNeededFrom       uint64 // position of the first record that the log needs besides the later ones
+	Time                int64  // the shard's time in Unix milliseconds
+	Position            uint64 // log position at which the checkpoint is consistent
+	LogNeededFrom       uint64 // see shard.SnapshotPoint
 	Keys                int
 }
 
@@ -59,7 +60,7 @@ func checkpointName(shard int, position uint64) string {
 	return fmt.Sprintf("%04d-%016x%s", shard, position, checkpointSuffix)
 }
 
-// checkpointOf returns the shard of a checkpoint's name.
+// parseCheckpointName returns the shard and position encoded in a checkpoint's file name.
 func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 	if !strings.HasSuffix(name, checkpointSuffix) {
 		return 0, 0, false
@@ -68,8 +69,8 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 	return shard, position, err == nil && checkpointName(shard, position) == name
 }
 
-// checkpoint writes a checkpoint of a shard, which counts once it is published. It returns shard.ErrGone if the shard is
-// not here.
+// checkpoint writes a checkpoint of a shard to a temporary file. It takes effect only when it is published. The error
+// is shard.ErrGone if the shard is not on this node.
 func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount func() uint64) (a checkpointMeta, size int64, err error) {
 	name := tempName(h.Index)
 	f, err := s.o.FS.Create(name)
@@ -91,7 +92,8 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount fu
 	}
 	err = errors.Join(err, f.Close())
 	if err == nil {
-		// A checkpoint must not be ahead of the log: after a loss of power other shards end where that does.
+		// A checkpoint must not be ahead of the durable log, because after a power loss the other shards recover only
+		// to the end of the log.
 		err = s.syncTo(a.Position)
 	}
 	if err != nil {
@@ -103,7 +105,7 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount fu
 
 func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
-// publish makes checkpoints replace those before, and returns their names.
+// publish gives checkpoints their final names, so that they supersede the previous ones, and returns those names.
 func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
 	for _, a := range checkpoints {
 		names = append(names, checkpointName(a.Shard, a.Position))
@@ -114,7 +116,7 @@ func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err erro
 	return names, fs.SyncDir()
 }
 
-// syncTo makes the log durable up to a position.
+// syncTo makes the log durable up to position.
 func (s *Store) syncTo(position uint64) error {
 	s.log.Flush()
 	for s.syncer.durable.Load() < position {
@@ -129,7 +131,7 @@ func (s *Store) syncTo(position uint64) error {
 type checkpointFile struct {
 	vfs.File
 	frames uint64
-	flag   uint64 // the second number of frames: 0, or repaired
+	flag   uint64 // stored in each frame's durable field: 0 or repairedFlag
 	size   int64
 	buf    []byte
 }
@@ -142,7 +144,7 @@ func (w *checkpointFile) write(body []byte) error {
 	return err
 }
 
-// copy writes the shard's data.
+// writeShard writes a snapshot of the shard.
 func (w *checkpointFile) writeShard(ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions) (a checkpointMeta, err error) {
 	a.Shard = h.Index
 	h.Call(func(e *engine.Engine) {
@@ -169,7 +171,7 @@ func (w *checkpointFile) writeShard(ctx context.Context, h *shard.Handle, opts s
 		err = w.write(last)
 	}
 	if err == nil {
-		err = w.write(nil) // an empty frame is followed by the last one
+		err = w.write(nil) // an empty frame precedes the final one
 	}
 	if err == nil {
 		err = w.write(a.encode())
@@ -177,7 +179,7 @@ func (w *checkpointFile) writeShard(ctx context.Context, h *shard.Handle, opts s
 	return a, err
 }
 
-// sweep removes all checkpoints but those in keep.
+// removeOldCheckpoints removes all checkpoints except those in keep.
 func (s *Store) removeOldCheckpoints(keep []string) error {
 	names, err := s.o.FS.List()
 	if err != nil {

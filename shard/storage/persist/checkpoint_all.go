@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// rounds describes the checkpoints of all shards.
+// checkpointState tracks checkpoint rounds. A round takes a checkpoint of every shard.
 type checkpointState struct {
 	running sync.Mutex // held during a round
 
@@ -18,18 +18,18 @@ type checkpointState struct {
 	stats Stats
 }
 
-// Stats tells of the rounds of checkpoints.
+// Stats describes the most recent checkpoint round and log sync.
 type Stats struct {
 	Running      bool
-	Started      time.Time     // of the last round, zero: there was none
-	Duration     time.Duration // the last one that has ended
-	Err          error         // of the last one
-	Bytes        int64         // size of the checkpoints
-	Keys         int           // in them
-	SyncDuration time.Duration // that the last sync of the log took
+	Started      time.Time     // start of the last round; zero if there has been none
+	Duration     time.Duration // duration of the last finished round
+	Err          error         // error of the last finished round
+	Bytes        int64         // total size of the checkpoints
+	Keys         int           // number of keys in the checkpoints
+	SyncDuration time.Duration // duration of the last log sync
 }
 
-// Stats returns the present figures.
+// Stats returns the current statistics.
 func (s *Store) Stats() Stats {
 	s.checkpoints.mu.Lock()
 	defer s.checkpoints.mu.Unlock()
@@ -38,11 +38,11 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// tryAgain is after what time checkpoints are tried again that have failed.
+// checkpointRetryDelay is the minimum time between the start of a failed checkpoint round and the next attempt.
 const checkpointRetryDelay = 10 * time.Second
 
-// Due tells whether checkpoints are to be made: the log has least bytes, and so many per cent of the last ones; 0: for its
-// length there are none.
+// CheckpointDue reports whether a checkpoint round should start. That is the case after a failed sync, or if the log is
+// larger than both minBytes and the given percentage of the last checkpoints. A percent of 0 disables the size trigger.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
 	if st.Running || st.Err != nil && now(s.o.Driver).Sub(st.Started) < checkpointRetryDelay {
@@ -51,11 +51,11 @@ func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	return s.syncer.syncFailed() || percent > 0 && s.Bytes() > max(minBytes, st.Bytes/100*percent)
 }
 
-// ErrRunning means that checkpoints are being made already.
-var ErrRunning = errors.New("a round of checkpoints is under way")
+// ErrRunning means that a checkpoint round is already in progress.
+var ErrRunning = errors.New("a checkpoint is already in progress")
 
-// Checkpoint makes a checkpoint of each shard that is on this node, one after the other, while they serve, and removes
-// the part of the log that is not needed any more. load is that of shard.Copy.
+// Checkpoint takes a checkpoint of each shard on this node in turn, while the shards keep serving, and then removes the
+// part of the log that is no longer needed. commandCount is used as shard.SnapshotOptions.CommandCount.
 func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error {
 	r := &s.checkpoints
 	if !r.running.TryLock() {
@@ -76,8 +76,8 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 	return err
 }
 
-// Secure makes checkpoints of these shards: the log does not have the data with which they have opened. Rewind must never be
-// called with a position from before its end.
+// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. Truncate
+// must never be called with a position from before it returned.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
@@ -94,8 +94,8 @@ func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, c
 }
 
 func (s *Store) checkpointAll(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) (bytes int64, keys int, err error) {
-	all := false                    // each shard has a checkpoint of this round
-	failed := s.syncer.syncFailed() // before the cut, so that the last segment is newer than the failure
+	all := false                    // every shard has a checkpoint from this round
+	failed := s.syncer.syncFailed() // checked before rotating, so that the last segment is newer than the failure
 	needed, err := s.rotate()
 	if err != nil {
 		return 0, 0, err
@@ -108,7 +108,8 @@ func (s *Store) checkpointAll(ctx context.Context, shards []*shard.Handle, comma
 			return 0, 0, rewriteErr
 		default:
 			s.syncer.setState(stateRecovering)
-			defer func() { s.finishRecovery(all && err == nil && needed == cut) }() // else the damaged part is still needed
+			// Otherwise the damaged part of the log is still needed.
+			defer func() { s.finishRecovery(all && err == nil && needed == cut) }()
 		}
 	}
 	if s.o.Outcomes != nil {
@@ -142,11 +143,12 @@ func (s *Store) checkpointAll(ctx context.Context, shards []*shard.Handle, comma
 	for _, h := range shards {
 		moving := false
 		h.Call(func(e *engine.Engine) { moving = e.Closed() == done[h.Index] || e.Importing(0) })
-		if moving { // it has come since, or is coming: its data is in the log only
+		if moving { // the shard has moved or is arriving, so its data may be only in the log
 			return bytes, keys, nil
 		}
 	}
-	if err := s.syncTo(s.log.Last()); err != nil { // the log must say that shards have left before their checkpoints go
+	// A shard's departure must be durable before its checkpoint is removed.
+	if err := s.syncTo(s.log.Last()); err != nil {
 		return 0, 0, err
 	}
 	all = true

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// written returns a node that has worked and made checkpoints.
+// populatedNode returns a node that has processed writes and taken checkpoints.
 func populatedNode(t *testing.T, seed uint64) *node {
 	n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 2)), fs: vfs.NewMemory()}
 	n.start()
@@ -34,7 +34,7 @@ func populatedNode(t *testing.T, seed uint64) *node {
 	return n
 }
 
-// TestDamage: a bit that has changed anywhere is found, and the file and the place are named.
+// TestDamage verifies that a flipped bit in any file is detected, and that the error names the file.
 func TestDamage(t *testing.T) {
 	n := populatedNode(t, 1)
 	if err := n.store.Close(); err != nil {
@@ -63,10 +63,10 @@ func TestDamage(t *testing.T) {
 	newest := ""
 	for _, name := range names {
 		if strings.HasSuffix(name, ".log") {
-			newest = name // without it the log looks as if it had ended before
+			newest = name // losing it looks like a log that ended earlier
 		}
 	}
-	for _, name := range names { // a file that is gone
+	for _, name := range names { // missing files
 		damaged := n.fs.AfterProcessExit()
 		if err := damaged.Remove(name); err != nil {
 			t.Fatal(err)
@@ -77,22 +77,22 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// await waits for what the store does by itself.
+// await waits for a condition that the store brings about in the background.
 func await(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("never came: ", what)
+			t.Fatal("timed out waiting for", what)
 		}
 	}
 }
 
-// TestFullDisk: while the disk takes nothing writes are to be refused, and what has been done is not safe. Later all of
-// it is there.
+// TestFullDisk verifies that while the disk rejects writes, the store reports that it is full and commits nothing, and
+// that no data is lost once the disk recovers.
 func TestFullDisk(t *testing.T) {
 	for _, op := range []string{"write", "create", "truncate"} {
 		n := populatedNode(t, 3)
-		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
+		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
 		n.fs.SetFail(func(o, _ string) error {
 			if o == "write" || o == op {
 				return syscall.ENOSPC
@@ -100,15 +100,15 @@ func TestFullDisk(t *testing.T) {
 			return nil
 		})
 		committed := n.Log.Committed()
-		for range 300 { // more than a segment
+		for range 300 { // more than one segment
 			n.RandomOp()
 			n.Log.Flush()
 		}
 		if !n.store.Full() || n.Log.Committed() != committed {
-			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Committed(), committed)
+			t.Fatalf("Full() = %v and the commit position is %d, want true and %d", n.store.Full(), n.Log.Committed(), committed)
 		}
 		n.fs.SetFail(nil)
-		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
+		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 		n.committed = n.Log.Last()
 		old := n.store
 		n.fs = n.fs.AfterPowerLoss(1)
@@ -119,7 +119,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestNoRoomAhead: writes are refused before the disk is full.
+// TestPreallocationFailure verifies that writes are rejected before the disk is actually full.
 func TestPreallocationFailure(t *testing.T) {
 	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 2)), fs: vfs.NewMemory()}
 	n.fs.SetFail(func(op, _ string) error {
@@ -130,21 +130,21 @@ func TestPreallocationFailure(t *testing.T) {
 	})
 	n.start()
 	if !n.store.Full() {
-		t.Error("there is no room, and writes are accepted")
+		t.Error("writes are accepted although preallocation failed")
 	}
 	n.fs.SetFail(nil)
 	await(t, "room", func() bool { return !n.store.Full() })
 	n.RandomOp()
 }
 
-// TestFailedSync: after a sync has failed nothing counts as safe before the log is written anew. If the system has dropped a part of
-// that, all shards must be on the disk anew.
+// TestFailedSync verifies that after a failed sync nothing is committed until the log has been rewritten. If the
+// operating system has dropped part of the log, all shards must be checkpointed first.
 func TestFailedSync(t *testing.T) {
 	t.Run("cached", func(t *testing.T) { failSync(t, false) })
 	t.Run("dropped", func(t *testing.T) { failSync(t, true) })
 }
 
-// dropEnd makes the last bytes of the log zeros.
+// dropEnd zeroes the last bytes of the log.
 func dropEnd(fs *vfs.Memory) {
 	names, _ := fs.List()
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
@@ -155,7 +155,7 @@ func dropEnd(fs *vfs.Memory) {
 
 func failSync(t *testing.T, dropped bool) {
 	n := populatedNode(t, 5)
-	await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
+	await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
 	failed := false
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "sync" && !failed {
@@ -172,26 +172,27 @@ func failSync(t *testing.T, dropped bool) {
 		n.RandomOp()
 	}
 	n.Log.Flush()
-	await(t, "the failure", n.store.Full)
+	await(t, "the sync failure", n.store.Full)
 	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != committed || !n.store.CheckpointDue(100, 1<<30) {
-		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
+		t.Errorf("Sync() = %v, committed up to %d of %d, CheckpointDue = %v", err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
 	}
 	if dropped {
 		dropEnd(n.fs)
 	}
-	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrSyncFailed) { // a prepared saga may need the damaged part
+	// A prepared saga may still need the damaged part.
+	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrSyncFailed) {
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
 			if dropped && n.Log.Committed() != committed {
-				t.Error("the log is safe before all shards are on the disk")
+				t.Error("the log was committed before all shards were on disk")
 			}
-			n.RandomOp() // sagas end
+			n.RandomOp() // lets sagas finish
 			return 0
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	n.Log.Flush()
-	await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
+	await(t, "the log to be committed again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
 	n.committed = n.Log.Last()
 	old := n.store
 	n.fs = n.fs.AfterPowerLoss(1)
@@ -199,14 +200,14 @@ func failSync(t *testing.T, dropped bool) {
 	_ = old.Close()
 }
 
-// TestRepair: what is damaged is cut out, the rest is there, and the damaged files are kept.
+// TestRepair verifies that Repair removes the damaged data, preserves the rest, and keeps the damaged files.
 func TestRepair(t *testing.T) {
 	n := populatedNode(t, 7)
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if found, err := persist.Repair(n.fs, false); err != nil || len(found) > 0 {
-		t.Errorf("nothing is damaged: %v, %v", found, err)
+		t.Errorf("Repair of an intact directory = %v, %v", found, err)
 	}
 	names, _ := n.fs.List()
 	for _, name := range names {
@@ -227,32 +228,33 @@ func TestRepair(t *testing.T) {
 			}
 			found, err := persist.Repair(damaged, false)
 			if err != nil || len(found) == 0 || found[0].File != name || !reflect.DeepEqual(found, dryRun) {
-				t.Fatalf("%s: found %v, and before that %v, %v", name, found, dryRun, err)
+				t.Fatalf("%s: Repair found %v, and the dry run found %v; error %v", name, found, dryRun, err)
 			}
 			if kept, err := damaged.ReadFile(name + ".damaged"); err != nil || !bytes.Equal(kept, b) {
-				t.Errorf("%s: the damaged file is gone: %v", name, err)
+				t.Errorf("%s: the damaged file was not kept: %v", name, err)
 			}
 			store, data, err := persist.Open(n.options(damaged))
 			if err != nil {
-				t.Fatalf("after the repair of %s: %v", name, err)
+				t.Fatalf("after repairing %s: %v", name, err)
 			}
 			keys := 0
 			for _, s := range data.Shards {
 				keys += s.KS.Len(0)
 			}
 			if keys < 20 {
-				t.Errorf("only %d keys are left", keys)
+				t.Errorf("only %d keys remain", keys)
 			}
 			_ = store.Close()
 		}
 	}
 }
 
-// TestSyncWhileWritesFail: what was written before a write failed is durable after a later sync, in all segments.
+// TestSyncWhileWritesFail verifies that data written before a write failure becomes durable with a later sync, in all
+// segments.
 func TestSyncWhileWritesFail(t *testing.T) {
 	n := populatedNode(t, 9)
 	n.store.SetPolicy(persist.Never)
-	for range 400 { // several segments that nobody has synced
+	for range 400 { // several unsynced segments
 		n.RandomOp()
 		n.Log.Flush()
 	}
@@ -267,7 +269,7 @@ func TestSyncWhileWritesFail(t *testing.T) {
 		n.Log.Flush()
 	}
 	if err := n.store.Sync(); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("a sync while writes fail: %v", err)
+		t.Errorf("Sync while writes fail = %v, want ENOSPC", err)
 	}
 	n.fs.SetFail(nil)
 	await(t, "room", func() bool { return !n.store.Full() })

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// The functions in this file work on a directory of the operating system that no Store has open.
+// The functions in this file operate on an operating system directory that no Store has open.
 
-// ownName matches the names of all files that a Store creates.
+// storeFileName matches the names of all files that a Store creates.
 var storeFileName = regexp.MustCompile(`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
 
 // Created returns when a Store was first opened in dir. ok is false if that has never happened.
@@ -23,7 +23,7 @@ func Created(dir string) (at time.Time, ok bool) {
 	return info.ModTime(), true
 }
 
-// Foreign reports whether dir has never held a Store and contains files of something else.
+// HasUnrelatedFiles reports whether dir has never held a Store and contains files that belong to something else.
 func HasUnrelatedFiles(dir string) bool {
 	if _, ok := Created(dir); ok {
 		return false
@@ -48,8 +48,8 @@ func ReleaseReserved(dir string) error {
 	return err
 }
 
-// Remove deletes the files of a Store, and then dir itself. Any other file stays, and makes Remove fail. The identity is
-// deleted last, so that Created still finds a directory whose removal was interrupted.
+// Remove deletes the files of a Store, and then dir itself. Any other file is left in place and makes Remove fail. The
+// identity file is deleted last, so that Created still finds a directory whose removal was interrupted.
 func Remove(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {

@@ -5,23 +5,24 @@ import (
 	"time"
 )
 
-// Driver takes the place of a Store's goroutines and clock, in the simulator. It calls Tend and Retry. These, and all other calls
-// that may wait for the disk, run as its coroutines.
+// Driver replaces a Store's goroutines and clock in the simulator. It calls Store.Maintain and Store.RetryWrites. These
+// calls, and all others that may wait for the disk, run as the Driver's coroutines.
 type Driver interface {
 	// Locker is held during a sync.
 	sync.Locker
-	// Stir asks for a call of Tend. It must not block.
+	// Wake requests a call of Store.Maintain. It must not block.
 	Wake()
 	Now() time.Time
-	// Sleep and Chunk are those of shard.Copy.
+	// Sleep and ChunkSize supply the shard.SnapshotOptions of the same names.
 	Sleep(time.Duration)
 	ChunkSize() int
 }
 
-// Tend reserves room for the log, and makes that durable if the policy wants it. tick tells that another second has passed.
+// Maintain reserves disk space for the log, and syncs the log if the policy requires it. tick means that another second
+// has passed.
 func (s *Store) Maintain(tick bool) { s.maintain(tick && Policy(s.policy.Load()) == EverySecond) }
 
-// Retry tries again to write what the disk has not taken, if there is any.
+// RetryWrites retries the log writes that have failed, if there are any.
 func (s *Store) RetryWrites() {
 	s.mu.Lock()
 	failing := s.failed.err != nil
@@ -31,7 +32,7 @@ func (s *Store) RetryWrites() {
 	}
 }
 
-// now returns the time by the driver's clock, if there is one.
+// now returns the time of the driver's clock, or the real time if d is nil.
 func now(d Driver) time.Time {
 	if d != nil {
 		return d.Now()

@@ -9,14 +9,13 @@ import (
 	"io"
 )
 
-// A file begins with its magic number, the last byte of which is the version of the format. Frames follow. A frame is
+// A file starts with a magic number, whose last byte is the format version, and continues with frames. Each frame has a
+// little-endian header followed by a body. The header is:
 //
-//	bytes 0-3     length of its body
-//	bytes 4-7     CRC32C of all that follows
-//	bytes 8-15    of the log: the position at its end; of a checkpoint: the number of the frame, from 1 on
-//	bytes 16-23   of the log: up to which position the log was durable when the frame was written
-//
-// all little endian, and its body.
+//   - bytes 0-3: the length of the body
+//   - bytes 4-7: the CRC32C of the rest of the frame
+//   - bytes 8-15: in the log, the position at the frame's end; in a checkpoint, the frame number, starting at 1
+//   - bytes 16-23: in the log, the position up to which the log was durable when the frame was written
 const (
 	logMagic        = "troupe\x01\x01"
 	checkpointMagic = "troupe\x02\x01"
@@ -27,11 +26,11 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Errors of Open. The text says which file is concerned and where.
+// Errors returned by Open. They are wrapped with the name of the affected file and, where possible, the offset.
 var (
-	// ErrCorrupt means that a part of the data is damaged which had been written completely.
+	// ErrCorrupt means that data that had been written completely is damaged.
 	ErrCorrupt = errors.New("damaged")
-	// ErrNewer means that a newer version has written the files.
+	// ErrNewer means that the files were written by a newer version of Troupe.
 	ErrNewer = errors.New("written by a newer version of Troupe")
 )
 
@@ -39,7 +38,7 @@ func corrupt(name string, offset int64, what string) error {
 	return fmt.Errorf("%s is %w at byte %d: %s", name, ErrCorrupt, offset, what)
 }
 
-// appendFrame appends a frame whose body is a sequence of parts.
+// appendFrame appends a frame whose body is the concatenation of the given slices.
 func appendFrame(to []byte, end, durable uint64, body ...[]byte) []byte {
 	at, size := len(to), 0
 	for _, b := range body {
@@ -56,40 +55,41 @@ func appendFrame(to []byte, end, durable uint64, body ...[]byte) []byte {
 	return to
 }
 
-// frame is a frame that was read.
+// frame is a decoded frame.
 type frame struct {
 	end, durable uint64
 	body         []byte
 }
 
-// frames reads the frames of a file.
+// frameReader reads the frames of a file.
 type frameReader struct {
 	name   string
 	in     *bufio.Reader
 	close  func() error
-	offset int64 // of the next frame
-	atEnd  bool  // after errEnd: there is nothing behind the last frame
+	offset int64 // file offset of the next frame
+	atEnd  bool  // after errNoFrame: no bytes follow the last frame
 	buf    []byte
-	// keep makes frames stay valid. Else each is until the next one is read.
+	// retain keeps frames valid indefinitely. Otherwise each frame is valid only until the next one is read.
 	retain bool
-	block  []byte // memory for frames to keep
+	block  []byte // backing memory for retained frames
 }
 
-// errEnd means that the rest of a file is not a frame: it has ended, or is damaged.
+// errNoFrame means that the rest of a file is not a valid frame, either because the file has ended or because it is
+// damaged.
 var errNoFrame = errors.New("persist: no more frames")
 
-// open checks the magic number.
+// newFrameReader checks the file's magic number and returns a reader for its frames.
 func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error) {
 	f := &frameReader{name: name, in: bufio.NewReaderSize(file, 1<<20), close: file.Close}
 	var b [magicBytes]byte
 	_, err := io.ReadFull(f.in, b[:])
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), err == nil && b == [magicBytes]byte{}:
-		return f, errNoFrame // a crash came before it was written
+		return f, errNoFrame // the process crashed before the magic number was written
 	case err != nil:
 		return f, fmt.Errorf("%s: %w", name, err)
 	case string(b[:magicBytes-1]) != magic[:magicBytes-1]:
-		return f, corrupt(name, 0, "its beginning is not that of such a file")
+		return f, corrupt(name, 0, "wrong magic number")
 	case b[magicBytes-1] > magic[magicBytes-1]:
 		return f, fmt.Errorf("%s was %w", name, ErrNewer)
 	}
@@ -97,7 +97,7 @@ func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error
 	return f, nil
 }
 
-// next reads the next frame, or returns errEnd.
+// next reads the next frame or returns errNoFrame.
 func (f *frameReader) next() (r frame, err error) {
 	head, err := f.in.Peek(frameHeaderSize)
 	if len(head) < frameHeaderSize {
@@ -111,7 +111,7 @@ func (f *frameReader) next() (r frame, err error) {
 	r.end, r.durable = binary.LittleEndian.Uint64(head[8:]), binary.LittleEndian.Uint64(head[16:])
 	check := crc32.Update(0, castagnoli, head[8:])
 	if r.end == 0 {
-		return r, errNoFrame // as in space that was reserved
+		return r, errNoFrame // zeros, as in preallocated space
 	}
 	_, _ = f.in.Discard(frameHeaderSize)
 	if r.body, err = f.read(size); err != nil {
@@ -124,7 +124,8 @@ func (f *frameReader) next() (r frame, err error) {
 	return r, nil
 }
 
-// read reads a body. Its memory grows with what is there, not with what the length says.
+// read reads a frame's body. Its buffer grows with the data actually read, so that a corrupt length cannot cause a huge
+// allocation.
 func (f *frameReader) read(size int64) ([]byte, error) {
 	const step = 1 << 20
 	b := f.buf[:0]
@@ -158,11 +159,11 @@ func (f *frameReader) read(size int64) ([]byte, error) {
 	return b, nil
 }
 
-// furthest is how far behind an unfinished write the log can go on: less than this.
+// maxPositionJump bounds how far a frame's position can plausibly be beyond that of the last valid frame.
 const maxPositionJump = 1 << 40
 
-// torn tells whether a file's rest from an offset on can be the end of a write that was not finished: there is no
-// whole frame in it that says that the log was durable beyond position end.
+// isTornWrite reports whether rest, the unreadable tail of a file, can be the result of an unfinished write. That is
+// the case unless it contains an intact frame that shows that the log was durable beyond the position end.
 func isTornWrite(rest []byte, end uint64) bool {
 	for at := 0; at+frameHeaderSize <= len(rest); at++ {
 		h := rest[at:]

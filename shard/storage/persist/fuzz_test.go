@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// FuzzOpen gives Open and Repair files whose frames are whole, and have anything in them.
+// FuzzOpen gives Open and Repair files that have valid frames with arbitrary contents.
 func FuzzOpen(f *testing.F) {
 	log, records := changelog.New(), [][]byte{}
 	log.AddReader(func(_ *changelog.Reader, b []byte, _ uint64) { records = append(records, append([]byte(nil), b...)) })

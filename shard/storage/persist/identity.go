@@ -8,21 +8,22 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// identityName is the file with the random number of a directory, by which an empty one is told from one with data.
+// identityName is the file that holds a directory's random ID, which distinguishes a new, empty directory from the one
+// that held the data.
 const identityName = "identity"
 
-// identify returns the number of the directory, or gives it one.
+// loadOrCreateID returns the directory's ID, creating one if it has none.
 func loadOrCreateID(fs vfs.FS, names []string) (uint64, error) {
 	if slices.Contains(names, identityName) {
 		b, err := fs.ReadFile(identityName)
 		if err != nil || len(b) == 8 {
 			return binary.LittleEndian.Uint64(append(b, make([]byte, 8)...)), err
 		}
-		return 0, corrupt(identityName, 0, "it has not 8 bytes")
+		return 0, corrupt(identityName, 0, "size is not 8 bytes")
 	}
 	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails: it ends the process instead
-	b[0] |= 1              // not 0
+	_, _ = rand.Read(b[:]) // never returns an error; it crashes the process instead
+	b[0] |= 1              // the ID must not be 0
 	f, err := fs.Create(identityName + tempSuffix)
 	if err != nil {
 		return 0, err

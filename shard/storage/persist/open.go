@@ -15,14 +15,14 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Restored is what was on the disk.
+// Restored is the state that Open recovered from disk.
 type Restored struct {
-	ID uint64 // a random number that the directory has for good, not 0
+	ID uint64 // the directory's permanent random ID; never 0
 	replay.State
-	TruncatedBytes int64 // bytes of an unfinished write that were cut off
+	TruncatedBytes int64 // size of the torn write that was removed
 }
 
-// Open reads what an earlier process has left, and starts to write.
+// Open recovers the state that the previous incarnation left on disk, and starts writing the log.
 func Open(o Options) (*Store, *Restored, error) {
 	names, err := o.FS.List()
 	if err != nil {
@@ -56,7 +56,7 @@ func Open(o Options) (*Store, *Restored, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	for n, ks := range l.promoted { // the order has no effect
+	for n, ks := range l.promoted { // iteration order does not matter
 		if d := found.Shards[n]; d.KS == ks {
 			o.Log.LogShardData(n, d.Epoch, ks)
 		}
@@ -64,7 +64,8 @@ func Open(o Options) (*Store, *Restored, error) {
 	return s, found, s.Sync()
 }
 
-// syncLeft makes a file durable that an earlier process has written. That may have ended before it synced, and what comes next builds on it.
+// syncExisting syncs a file that a previous incarnation wrote. That process may have died before syncing it, and
+// everything written from now on depends on it.
 func syncExisting(fs vfs.FS, name string) error {
 	f, err := fs.Append(name)
 	if err != nil {
@@ -76,24 +77,24 @@ func syncExisting(fs vfs.FS, name string) error {
 // loader reads checkpoints and the log.
 type loader struct {
 	o           Options
-	checkpoints map[int]uint64 // their positions, by shard
+	checkpoints map[int]uint64 // position of the newest checkpoint, by shard
 	segments    []segment
 	shards      map[int]*loadedShard
-	promoted    map[int]*keyspace.Keyspace // what Options.Former has returned
-	end         uint64                     // of the log
+	promoted    map[int]*keyspace.Keyspace // the results of Options.PromotedData
+	end         uint64                     // position up to which the log has been read
 	truncated   int64
 	progress    progress
 }
 
-// loading is a shard whose checkpoint was read.
+// loadedShard is a shard whose checkpoint has been loaded.
 type loadedShard struct {
 	*replay.Data
 	epoch         uint64
-	position      uint64 // of the checkpoint: what the log has before that is in it
-	logNeededFrom uint64 // position from which on the checkpoint needs the log
+	position      uint64 // the checkpoint includes all records up to this position
+	logNeededFrom uint64 // the checkpoint needs the log from this position onward
 }
 
-// find finds the newest checkpoint of each shard, and the segments of the log.
+// find locates the newest checkpoint of each shard and the segments of the log, and removes temporary files.
 func (l *loader) find(names []string) error {
 	l.checkpoints = map[int]uint64{}
 	for _, name := range names {
@@ -115,13 +116,13 @@ func (l *loader) find(names []string) error {
 	return nil
 }
 
-// readCheckpoints reads the checkpoints, several at a time.
+// readCheckpoints loads the checkpoints in parallel.
 func (l *loader) readCheckpoints() error {
 	var mu sync.Mutex
 	var errs []error
 	var wg sync.WaitGroup
 	sem := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for n, position := range l.checkpoints { // the order has no effect
+	for n, position := range l.checkpoints { // iteration order does not matter
 		wg.Go(func() {
 			sem <- struct{}{}
 			defer func() { <-sem }()
@@ -179,17 +180,17 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 	return s, nil
 }
 
-// unfinished returns the error for a checkpoint whose end is missing, unless reading it has failed otherwise. A
-// checkpoint gets its name only once it is complete.
+// incompleteCheckpoint returns the error for a checkpoint that ends early, or err if reading failed for another reason.
+// A checkpoint gets its final name only once it is complete, so this is always corruption.
 func incompleteCheckpoint(f *frameReader, err error) error {
 	if err == nil || errors.Is(err, errNoFrame) {
-		return corrupt(f.name, f.offset, "it does not go on as it should")
+		return corrupt(f.name, f.offset, "checkpoint is truncated or has an invalid frame")
 	}
 	return err
 }
 
-// readLog reads the log, and cuts off what a crash has left unfinished. After a loss of power that may be more than one
-// segment's end: later segments may be there without the end of an earlier one.
+// readLog replays the log and truncates any torn write. After a power loss, that may affect more than one segment,
+// because later segments can survive while the end of an earlier one is lost.
 func (l *loader) readLog(found *Restored) error {
 	r := replay.New(l.o.Makers, false)
 	defer r.Close()
@@ -207,13 +208,13 @@ func (l *loader) readLog(found *Restored) error {
 	}
 	for n, s := range l.shards {
 		if s.logNeededFrom < l.end || len(l.segments) == 0 {
-			return fmt.Errorf("the log is %w: the part from position %d on is missing, which %s needs", ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
+			return fmt.Errorf("the log is %w: records from position %d, which %s needs, are missing", ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
 		}
 		r.Install(n, s.Data, s.epoch, s.position)
 	}
 	for i, g := range l.segments {
 		if g.start != l.end {
-			return fmt.Errorf("%s is %w: the log has a gap before it, from position %d on", g.name(), ErrCorrupt, l.end)
+			return fmt.Errorf("%s is %w: the log has a gap before this segment, starting at position %d", g.name(), ErrCorrupt, l.end)
 		}
 		intact, err := l.readSegment(r, &l.segments[i])
 		if err != nil {
@@ -239,7 +240,7 @@ func (l *loader) readLog(found *Restored) error {
 	return nil
 }
 
-// readSegment reads a segment, and tells whether all of it is whole frames.
+// readSegment replays a segment and reports whether it consists entirely of intact frames.
 func (l *loader) readSegment(r *replay.Replay, g *segment) (intact bool, err error) {
 	f, err := l.open(*g)
 	if err != nil && !errors.Is(err, errNoFrame) {
@@ -253,11 +254,11 @@ func (l *loader) readSegment(r *replay.Replay, g *segment) (intact bool, err err
 			break
 		}
 		if len(next.body) == 0 && next.end >= l.end {
-			l.end = next.end // a mark, see Store.Close, or what Repair has put in the place of a damaged part
+			l.end = next.end // a marker written by Store.Close, or by Repair in place of damaged data
 			continue
 		}
 		if next.end <= l.end {
-			return false, corrupt(f.name, f.offset, "its positions do not grow")
+			return false, corrupt(f.name, f.offset, "log positions are not increasing")
 		}
 		if err := r.Apply(next.body, next.end); err != nil {
 			return false, corrupt(f.name, f.offset, err.Error())
@@ -280,8 +281,8 @@ func (l *loader) open(g segment) (*frameReader, error) {
 	return newFrameReader(g.name(), logMagic, file)
 }
 
-// cutOff removes what the log has after the last whole frame of a segment, if it can be what a crash has left
-// unfinished.
+// truncateTail removes everything in the log after the last intact frame of segment i, provided that it can be a torn
+// write.
 func (l *loader) truncateTail(i int) error {
 	for k, g := range l.segments[i:] {
 		file, err := l.o.FS.Open(g.name())
@@ -297,7 +298,7 @@ func (l *loader) truncateTail(i int) error {
 			return err2
 		}
 		if err == nil && !isTornWrite(rest, l.end) {
-			return corrupt(l.segments[i].name(), l.segments[i].size, "a record does not read, and the log was complete beyond it")
+			return corrupt(l.segments[i].name(), l.segments[i].size, "unreadable record in a part of the log that had been synced")
 		}
 		l.truncated += int64(len(rest))
 	}
@@ -315,14 +316,14 @@ func (l *loader) truncateTail(i int) error {
 	return l.o.FS.Truncate(g.name(), g.size)
 }
 
-// progress reports how much was read.
+// progress reports how many bytes have been read.
 type progress struct {
 	mu         sync.Mutex
 	done       int64
 	lastReport time.Time
 }
 
-// progressEvery is how often progress is reported.
+// progressInterval is the minimum time between progress reports.
 const progressInterval = 200 * time.Millisecond
 
 func (p *progress) add(bytes int64, report func(done int64)) {

@@ -24,7 +24,7 @@ const shards = 3
 // More: go test ./shard/storage/persist -seeds 1000
 var seeds = flag.Uint64("seeds", 12, "how many histories TestRestarts tries")
 
-// node is a node with some shards and a disk, which dies and starts again.
+// node is a set of shards with a disk, which can crash and restart.
 type node struct {
 	t     *testing.T
 	rand  *rand.Rand
@@ -32,7 +32,8 @@ type node struct {
 	store *persist.Store
 	*nodetest.Node
 	epoch uint64
-	// records are all that was ever in the log, by their ends, and safe is how far the node has said it to be safe.
+	// records holds everything that has been in the log, with end positions. committed is the commit position that the
+	// node had reported.
 	records   []records
 	committed uint64
 }
@@ -46,7 +47,7 @@ func (n *node) options(fs vfs.FS) persist.Options {
 	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Always, SegmentSize: 20_000}
 }
 
-// start starts the node with what is on its disk.
+// start starts the node from the contents of its disk.
 func (n *node) start() {
 	n.t.Helper()
 	o := n.options(n.fs)
@@ -56,7 +57,7 @@ func (n *node) start() {
 	}
 	n.store = store
 	if end := o.Log.Last(); end < n.committed {
-		n.t.Fatalf("the log ends at %d, and was safe up to %d", end, n.committed)
+		n.t.Fatalf("the log ends at %d, but was committed up to %d", end, n.committed)
 	}
 	n.records = slices.DeleteFunc(n.records, func(r records) bool { return r.end > o.Log.Last() })
 	o.Log.AddReader(func(r *changelog.Reader, data []byte, end uint64) {
@@ -66,25 +67,26 @@ func (n *node) start() {
 	if n.epoch > 0 {
 		n.check(found, o.Log.Last())
 	}
-	for _, p := range found.Prepared { // as if the others had not prepared
+	for _, p := range found.Prepared { // abort them, as if the other participants had not prepared
 		o.Log.RestorePrepared(p.Saga, p.Position)
 		o.Log.Decide(p.Saga, false)
 	}
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
 		if data, ok := found.Shards[i]; ok {
-			if data.Epoch >= n.epoch { // it may have lost its power before it opened under the last one
-				n.t.Fatalf("shard %d has epoch %d, in %d", i, data.Epoch, n.epoch)
+			// May be older than the last epoch, if power was lost before the open was durable.
+			if data.Epoch >= n.epoch {
+				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}
 			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
 		} else if n.committed > 0 {
-			n.t.Fatalf("shard %d is gone", i)
+			n.t.Fatalf("shard %d is missing", i)
 		}
 		c.Engine.Open(n.epoch)
 	})
 }
 
-// expected returns what the log's records up to a position make of the shards, and the sagas that they leave prepared.
+// expected returns the shard contents and prepared sagas that result from the records up to position end.
 func (n *node) expected(end uint64) (all []*keyspace.Keyspace, prepared []string) {
 	for range shards {
 		ks := keyspace.New(0, slot.Count, 1)
@@ -137,17 +139,17 @@ func (n *node) expected(end uint64) (all []*keyspace.Keyspace, prepared []string
 	return all, prepared
 }
 
-// check compares what a node has found on its disk with what was in its log.
+// check compares the state that the node recovered from disk with what was in its log.
 func (n *node) check(found *persist.Restored, last uint64) {
 	n.t.Helper()
-	end := uint64(0) // the last record before the restart
+	end := uint64(0) // position of the last record before the restart
 	for _, r := range n.records {
 		if r.end <= last {
 			end = r.end
 		}
 	}
 	all, prepared := n.expected(end)
-	if n.committed == 0 && len(found.Shards) < shards { // not even their opening was safe
+	if n.committed == 0 && len(found.Shards) < shards { // the shards' Opened records had not been committed yet
 		return
 	}
 	for i, ks := range all {
@@ -160,11 +162,11 @@ func (n *node) check(found *persist.Restored, last uint64) {
 		got = append(got, fmt.Sprintf("%s/%d", p.Metadata, len(p.Parts)))
 	}
 	if !slices.Equal(got, prepared) {
-		n.t.Fatalf("prepared are %v, not %v", got, prepared)
+		n.t.Fatalf("prepared sagas = %v, want %v", got, prepared)
 	}
 }
 
-// checkpoint makes a round of checkpoints, while the node works.
+// checkpoint runs a checkpoint round while the node keeps writing.
 func (n *node) checkpoint() {
 	err := n.store.Checkpoint(n.t.Context(), n.Shards, func() uint64 {
 		for range 20 {
@@ -177,8 +179,8 @@ func (n *node) checkpoint() {
 	}
 }
 
-// TestRestarts: a node that has ended in any way finds all that was safe, each saga whole or still prepared, and
-// nothing else.
+// TestRestarts verifies that after a clean shutdown, a crash or a power loss, a node recovers everything that was
+// committed and nothing that was not logged, with each saga either complete or still prepared.
 func TestRestarts(t *testing.T) {
 	for seed := range *seeds {
 		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 1)), fs: vfs.NewMemory()}
@@ -196,12 +198,12 @@ func TestRestarts(t *testing.T) {
 			n.Log.Flush()
 			committed, old := n.Log.Committed(), n.store
 			switch n.rand.IntN(3) {
-			case 0: // an orderly end
+			case 0: // clean shutdown
 				committed = n.Log.Last()
 				if err := n.store.Close(); err != nil {
 					t.Fatal(err)
 				}
-			case 1: // a loss of power
+			case 1: // power loss
 				n.fs = n.fs.AfterPowerLoss(n.rand.Uint64())
 				defer old.Close()
 			case 2: // kill -9

@@ -11,23 +11,23 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// damagedSuffix is added to the name of a damaged file that Repair has replaced.
+// damagedSuffix is appended to the name of a damaged file that Repair has set aside.
 const damagedSuffix = ".damaged"
 
-// repaired is the second number in the first frame of a checkpoint from which Repair has left something out. Changes in
-// the log that need the missing part are skipped.
+// repairedFlag, in the durable field of a checkpoint's first frame, means that Repair has dropped part of the
+// checkpoint. Logged changes that depend on the missing part are skipped.
 const repairedFlag = 1
 
-// Damage is a damaged file.
+// Damage describes a damaged file.
 type Damage struct {
 	File string
-	// What tells what is lost, in words.
+	// Description says which data is lost, in human-readable form.
 	Description string
 }
 
-// Repair makes a directory readable again. A log is cut where it is damaged, and a checkpoint loses the frames that do
-// not read. Damaged files stay there under another name. With look it changes nothing, and only tells what it would do.
-// No process may use the directory.
+// Repair makes a damaged directory readable again. It truncates the log at the first damage and drops unreadable frames
+// from checkpoints. The damaged files are kept under another name. With dryRun, it changes nothing and only reports
+// what would be lost. No process may be using the directory.
 func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	r := &repair{fs: fs, dryRun: dryRun}
 	names, err := fs.List()
@@ -38,7 +38,7 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	if err := l.find(slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, tempSuffix) })); err != nil {
 		return nil, err
 	}
-	for n, position := range l.checkpoints { // the order has no effect
+	for n, position := range l.checkpoints { // iteration order does not matter
 		if err := r.checkpoint(n, position); err != nil {
 			return r.found, err
 		}
@@ -57,12 +57,12 @@ type repair struct {
 	fs     vfs.FS
 	dryRun bool
 	found  []Damage
-	// furthest is the highest position of a checkpoint. The log must go on from there.
+	// maxCheckpointPos is the highest position of any checkpoint. The log must continue from there.
 	maxCheckpointPos uint64
 }
 
-// whole returns the frames of a file that read, and how many bytes are between them. numbers tells whether the frames'
-// ends are numbers that grow by one.
+// intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
+// that the frames carry increasing frame numbers instead of positions.
 func intactFrames(b []byte, magic string, sequential bool) (all []frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
@@ -81,7 +81,7 @@ func intactFrames(b []byte, magic string, sequential bool) (all []frame, lost in
 	return all, lost
 }
 
-// frameAt returns the frame at the beginning of b, and its size, 0: there is none.
+// frameAt returns the frame at the start of b and its size, which is 0 if there is no valid frame.
 func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	if len(b) < frameHeaderSize {
 		return f, 0
@@ -119,12 +119,12 @@ func (r *repair) checkpoint(n int, position uint64) error {
 		switch {
 		case len(f.body) == 0:
 		case (f.end == 1 || len(f.body) == len(a.encode())) && other.decode(f.body) && other.Shard == n:
-			a, known = other, true // the last one knows most
+			a, known = other, true // the last metadata frame is the most complete
 		default:
 			data = append(data, f.body)
 		}
 	}
-	what := fmt.Sprintf("about %d bytes of shard %d's data are lost, of %d", max(lost, 1), n, len(b))
+	what := fmt.Sprintf("about %d bytes of shard %d are lost, out of %d", max(lost, 1), n, len(b))
 	if !known {
 		what = fmt.Sprintf("all keys of shard %d are lost", n)
 	}
@@ -136,7 +136,7 @@ func (r *repair) checkpoint(n int, position uint64) error {
 		return r.fs.Rename(name, name+damagedSuffix)
 	}
 	a.Position = position
-	if a.LogNeededFrom == 0 { // only the last frame has it
+	if a.LogNeededFrom == 0 { // only the last frame has this field
 		a.LogNeededFrom = position
 	}
 	return r.replace(name, func(w *checkpointFile) error {
@@ -153,7 +153,7 @@ func (r *repair) checkpoint(n int, position uint64) error {
 	})
 }
 
-// replace writes another file in the place of a damaged one.
+// replace sets a damaged file aside and writes a new one in its place.
 func (r *repair) replace(name string, write func(w *checkpointFile) error) error {
 	f, err := r.fs.Create(name + tempSuffix)
 	if err != nil {
@@ -172,7 +172,7 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 	return err
 }
 
-// log cuts the log where it is damaged.
+// log truncates the log at the first damage.
 func (r *repair) log(segments []segment) error {
 	end, truncated := uint64(0), false
 	if len(segments) > 0 {
@@ -185,7 +185,7 @@ func (r *repair) log(segments []segment) error {
 		}
 		if truncated || g.start != end {
 			truncated = true
-			r.found = append(r.found, Damage{g.name(), fmt.Sprintf("changes of %d bytes, which come after a damaged or missing part of the log, are lost", len(b))})
+			r.found = append(r.found, Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of the log", len(b))})
 			if !r.dryRun {
 				if err := r.fs.Rename(g.name(), g.name()+damagedSuffix); err != nil {
 					return err
@@ -198,7 +198,7 @@ func (r *repair) log(segments []segment) error {
 			continue
 		}
 		truncated = true
-		r.found = append(r.found, Damage{g.name(), fmt.Sprintf("changes of %d bytes are lost, from byte %d on", len(b)-good, good)})
+		r.found = append(r.found, Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-good, good)})
 		if err := r.truncate(g, b[:good], end); err != nil {
 			return err
 		}
@@ -206,7 +206,7 @@ func (r *repair) log(segments []segment) error {
 	return nil
 }
 
-// goodPart returns how many bytes of a segment read, and the position at their end.
+// intactPrefix returns the length of the readable prefix of a segment, and the log position at its end.
 func intactPrefix(b []byte, end uint64) (good int, last uint64) {
 	if !bytes.HasPrefix(b, []byte(logMagic)) {
 		return 0, end
@@ -220,7 +220,8 @@ func intactPrefix(b []byte, end uint64) (good int, last uint64) {
 	}
 }
 
-// cut replaces a segment by its good part. If there are checkpoints of later positions the log goes on there.
+// truncate replaces a segment with its readable prefix. If there are checkpoints at later positions, the log continues
+// from the latest one.
 func (r *repair) truncate(g segment, good []byte, end uint64) error {
 	if r.dryRun {
 		return nil

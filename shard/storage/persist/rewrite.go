@@ -8,12 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// After a sync has failed the system may never write what that was to write, but mostly still has it in its cache. So the store reads
-// these segments, checks them, and writes them to new files. Only if they are damaged it needs checkpoints of all shards. These are
-// the second choice, as they wait for sagas, which may wait for the log to be safe.
+// After a failed sync, the operating system may never write the affected data, but it usually still has the data in its
+// cache. The store therefore reads the affected segments, verifies them and writes them to new files. Only if they are
+// damaged does it need checkpoints of all shards. Checkpoints are the fallback because they wait for sagas, which may
+// in turn be waiting for the log to commit.
 
-// rewrite writes the segments anew that may not be durable, but for the last one, which must have begun after the failure.
-// It returns ErrCorrupt if one does not read any more.
+// rewriteSegments rewrites the segments that may not be durable, except for the last one, which must have been started
+// after the failure. It returns ErrCorrupt if a segment is no longer readable.
 func (s *Store) rewriteSegments() error {
 	y := &s.syncer
 	y.syncMu.Lock()
@@ -26,7 +27,7 @@ func (s *Store) rewriteSegments() error {
 	y.mu.Unlock()
 	s.mu.Unlock()
 	for _, f := range retired {
-		_ = f.Close() // what it has is written anew
+		_ = f.Close() // its contents are about to be rewritten
 	}
 	for i, g := range segments[:len(segments)-1] {
 		if segments[i+1].start <= lastDurable {
@@ -46,7 +47,7 @@ func rewriteSegment(fs vfs.FS, g segment) error {
 	}
 	b = b[:min(int64(len(b)), g.size)]
 	if _, lost := intactFrames(b, logMagic, false); lost > 0 || int64(len(b)) < g.size {
-		return corrupt(g.name(), 0, "a part of it was not written")
+		return corrupt(g.name(), 0, "part of the segment was never written")
 	}
 	name := g.name() + tempSuffix
 	f, err := fs.Create(name)
@@ -63,8 +64,8 @@ func rewriteSegment(fs vfs.FS, g segment) error {
 	return fs.Rename(name, g.name())
 }
 
-// whileTrusted returns a context that ends when a sync fails, so that a checkpoint does not wait for sagas which cannot end then.
-// One at a time may be in use.
+// untilSyncFails returns a context that is canceled when a sync fails, so that a checkpoint does not wait for sagas
+// that can then no longer finish. Only one such context may be in use at a time.
 func (y *syncer) untilSyncFails(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	y.mu.Lock()

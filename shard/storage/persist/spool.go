@@ -10,28 +10,29 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Spool keeps pieces of bytes in a directory, in their order, in numbered files. Frames have their number in the file in the place
-// of a position, and an empty one ends each file but the last. Any goroutine may use a Spool.
+// Spool stores an ordered sequence of byte strings, called pieces, in numbered files in a directory. Its frames carry
+// their number within the file instead of a log position, and every file except the last ends with an empty frame. It
+// is safe for concurrent use.
 type Spool struct {
 	fs      vfs.FS
 	syncing sync.Mutex // held while files are synced or closed
 
 	mu              sync.Mutex
-	first, last     int        // numbers of the files
-	files           []vfs.File // that may not be durable; the last one is being written
-	dirSynced       bool       // their names are durable
-	frames, durable uint64     // of the last file
-	size            int64      // of that
+	first, last     int        // numbers of the oldest and newest file
+	files           []vfs.File // files that may not be durable; the last one is being written
+	dirSynced       bool       // the directory entries of the files are durable
+	frames, durable uint64     // frames written to and synced in the last file
+	size            int64      // size of the last file
 	buf             []byte
-	err             error // of the first write that has failed
+	err             error // the first write error
 }
 
 const spoolName = "%08d.copy"
 
-var errSpoolClosed = errors.New("the files are closed")
+var errSpoolClosed = errors.New("spool is closed")
 
-// OpenSpool calls each with the pieces that a directory has, which are its to keep, and goes on behind them. It cuts off what a
-// crash has left unfinished; other damage is ErrCorrupt.
+// OpenSpool calls each for every piece stored in the directory, and returns a Spool that appends after them. each may
+// retain the pieces. A torn write is truncated; any other damage results in ErrCorrupt.
 func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 	names, err := fs.List()
 	s, continues := &Spool{fs: fs}, true
@@ -65,7 +66,7 @@ func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 	return s, err
 }
 
-// read reads a file, and tells whether another one follows it.
+// read reads one file and reports whether the spool continues in another.
 func (s *Spool) read(name string, each func([]byte) error) (continues bool, err error) {
 	file, err := s.fs.Open(name)
 	if err != nil {
@@ -86,12 +87,12 @@ func (s *Spool) read(name string, each func([]byte) error) (continues bool, err 
 	}
 	rest, err := io.ReadAll(io.LimitReader(f.in, segmentBytes))
 	if err == nil && !isTornWrite(rest, s.frames) {
-		err = corrupt(name, s.size, "a part does not read, and the file was complete beyond it")
+		err = corrupt(name, s.size, "unreadable frame in a part of the file that had been synced")
 	}
 	return false, err
 }
 
-// begin begins a file. The caller holds the mutex, if others know s.
+// startFile creates the file with the given number. The caller must hold s.mu if s is already shared.
 func (s *Spool) startFile(number int) error {
 	f, err := s.fs.Create(fmt.Sprintf(spoolName, number))
 	if err != nil {
@@ -102,7 +103,8 @@ func (s *Spool) startFile(number int) error {
 	return err
 }
 
-// Append writes a piece, which must not be empty. After an error nothing is written any more.
+// Append writes the concatenation of parts as one piece, which must not be empty. After an error, nothing more is
+// written.
 func (s *Spool) Append(parts ...[]byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,14 +124,14 @@ func (s *Spool) write(parts ...[]byte) error {
 	return s.err
 }
 
-// Bytes returns how much was written since the last Cut.
+// Bytes returns the number of bytes written since the last Rotate.
 func (s *Spool) Bytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.size
 }
 
-// Cut begins another file, and returns its number.
+// Rotate starts a new file and returns its number.
 func (s *Spool) Rotate() (file int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,16 +141,18 @@ func (s *Spool) Rotate() (file int, err error) {
 	return s.last, s.err
 }
 
-// Forget makes the spool durable, and removes the files before this one. Calls must not overlap.
+// RemoveBefore syncs the spool and removes all files numbered below file. It must not be called concurrently with
+// itself.
 func (s *Spool) RemoveBefore(file int) error {
 	err := s.Sync()
 	for ; err == nil && s.first < file; s.first++ {
-		err = errors.Join(s.fs.Remove(fmt.Sprintf(spoolName, s.first)), s.fs.SyncDir()) // in their order, so that no gap is left
+		// Oldest first, so that a crash leaves no gap.
+		err = errors.Join(s.fs.Remove(fmt.Sprintf(spoolName, s.first)), s.fs.SyncDir())
 	}
 	return err
 }
 
-// Sync makes durable what was written so far.
+// Sync makes everything written so far durable.
 func (s *Spool) Sync() error {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
@@ -158,7 +162,7 @@ func (s *Spool) Sync() error {
 	if err != nil || named && frames == s.durable {
 		return err
 	}
-	s.mu.Unlock() // others write on
+	s.mu.Unlock() // let writers continue during the sync
 	for _, f := range files {
 		err = errors.Join(err, f.Sync())
 	}
@@ -175,7 +179,7 @@ func (s *Spool) Sync() error {
 	return s.err
 }
 
-// Close makes the spool durable, and ends it.
+// Close syncs and closes the spool.
 func (s *Spool) Close() error {
 	err := s.Sync()
 	s.syncing.Lock()

@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// TestSpool: after a loss of power a spool has its pieces without a gap, up to the last sync at least.
+// TestSpool verifies that after a power loss a spool has a gapless sequence of pieces that reaches at least the last
+// sync.
 func TestSpool(t *testing.T) {
 	for seed := range 10 * *seeds {
 		r, fs := rand.New(rand.NewPCG(seed, 1)), vfs.NewMemory()
@@ -26,7 +27,7 @@ func TestSpool(t *testing.T) {
 				return nil
 			})
 			if err != nil || last < durable {
-				t.Fatalf("seed %d: it ends with piece %d, and %d was durable: %v", seed, last, durable, err)
+				t.Fatalf("seed %d: the spool ends at piece %d, but piece %d was durable: %v", seed, last, durable, err)
 			}
 			for file := 0; err == nil && r.IntN(30) > 0; {
 				last++
@@ -44,7 +45,7 @@ func TestSpool(t *testing.T) {
 	}
 }
 
-// TestSpoolAfterKill: a sync also covers the files that a killed process has left.
+// TestSpoolAfterKill verifies that a sync also covers the files that a killed process left behind.
 func TestSpoolAfterKill(t *testing.T) {
 	fs, pieces := vfs.NewMemory(), 0
 	open := func(fs vfs.FS) *persist.Spool {
@@ -62,6 +63,6 @@ func TestSpoolAfterKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	if open(fs.AfterPowerLoss(1)); pieces != 2 {
-		t.Errorf("%d pieces of 2 are left", pieces)
+		t.Errorf("%d of 2 pieces remain", pieces)
 	}
 }

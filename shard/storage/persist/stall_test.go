@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// TestStalledDisk: commands go on while a write or a sync of the log does not return, so no shard's owner waits for the disk. During a sync
-// their records are written, too.
+// TestStalledDisk verifies that commands continue while a write or sync of the log hangs, so that no holder of a
+// mailbox lock waits for the disk. During a hanging sync, their records are still written.
 func TestStalledDisk(t *testing.T) {
 	for _, op := range []string{"write", "sync"} {
 		n := populatedNode(t, 11)
-		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
+		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
 		stalled, resume, worked := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		stall := sync.OnceFunc(func() { close(stalled) })
 		n.fs.SetFail(func(o, _ string) error {
@@ -27,13 +27,13 @@ func TestStalledDisk(t *testing.T) {
 		<-stalled
 		go func() {
 			defer close(worked)
-			for from := n.Log.Last(); n.Log.Last() < from+3<<19; { // more than a chunk of the log
+			for from := n.Log.Last(); n.Log.Last() < from+3<<19; { // more than one chunk of the log
 				if n.RandomOp(); op == "sync" {
 					n.Log.Flush()
 				}
 			}
 		}()
-		await(t, "the end of the commands during a "+op, func() bool {
+		await(t, "commands to finish during a stalled "+op, func() bool {
 			select {
 			case <-worked:
 				return true
@@ -43,7 +43,7 @@ func TestStalledDisk(t *testing.T) {
 		})
 		close(resume)
 		n.Log.Flush()
-		await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() })
+		await(t, "the log to be committed again", func() bool { return n.Log.Committed() == n.Log.Last() })
 		if err := n.store.Close(); err != nil {
 			t.Error(err)
 		}

@@ -15,78 +15,81 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Policy tells when the log is made durable, as Redis's appendfsync does.
+// Policy determines when the log is synced, like Redis's appendfsync.
 type Policy int32
 
 const (
-	// EverySecond: once a second. After a loss of power up to two seconds may be missing, after that of the
-	// process nothing.
+	// EverySecond syncs once per second. A power loss can lose up to two seconds of writes; a process crash loses
+	// nothing.
 	EverySecond Policy = iota
-	// Always: before anybody hears of a change.
+	// Always syncs before a change is acknowledged or otherwise becomes visible outside the node.
 	Always
-	// Never: when the system does it.
+	// Never leaves syncing to the operating system.
 	Never
 )
 
 const (
-	// segmentBytes is the size at which the log begins another segment.
+	// segmentBytes is the default size at which the log starts a new segment.
 	segmentBytes = 64 << 20
-	// reserveBytes is how much room on the disk is reserved at a time, and reserveBelow with how much of it left the
-	// next part is. If there is none, writes are refused while what is under way still has room.
+	// reserveBytes is the amount of disk space that is preallocated at a time, which happens whenever less than
+	// reserveBelow remains. If that fails, new writes are rejected while there is still space for those in progress.
 	reserveBytes = 16 << 20
 	reserveBelow = 8 << 20
-	// keptBuffer is how much memory for frames is kept.
+	// maxReusedBufferBytes is the largest frame buffer that is kept for reuse.
 	maxReusedBufferBytes = 2 << 20
 )
 
-// Options of a Store.
+// Options configures a Store.
 type Options struct {
 	FS vfs.FS
-	// Log is the log that the store writes. It must not have been used.
+	// Log is the log that the store persists. It must not have been used yet.
 	Log    *changelog.Log
 	Makers *keyspace.Makers
 	Logger *slog.Logger
 	Policy Policy
-	// Progress, if not nil, is told how many bytes Open has read, some times a second. It must not block.
+	// Progress, if not nil, is called several times per second with the number of bytes that Open has read. It must not
+	// block.
 	Progress func(done int64)
-	// Outcomes, if not nil, returns the sagas that have committed on this node and may still be asked for.
+	// Outcomes, if not nil, returns the sagas that have committed on this node and whose outcome may still be queried.
 	Outcomes func() []changelog.Saga
-	// Full, if not nil, is called when the disk has no room for the log, and when it has some again: writes are to be refused
-	// meanwhile, before they are executed. It must not block.
+	// Full, if not nil, is called when the disk runs out of space for the log, and again when space becomes available.
+	// In between, writes must be rejected before they are executed. It must not block.
 	Full func(full bool)
-	// Outlast, if not nil, returns once Rewind will never be called with a position from before the call.
+	// AwaitRecoveryPoint, if not nil, blocks until it is certain that Truncate will never be called with a position
+	// from before the call.
 	AwaitRecoveryPoint func(context.Context) error
-	// Former, if not nil, returns the data with which the node has taken a shard over that had this epoch before; nil: it is lost.
-	// Open calls it if the process has ended before Secure.
+	// PromotedData, if not nil, returns the data with which this node was promoted to primary of a shard, given the
+	// shard's previous epoch, or nil if that data is lost. Open calls it if the process died before CheckpointPromoted
+	// finished.
 	PromotedData func(shard int, epoch uint64) *keyspace.Keyspace
-	// Parted makes Open return State.Parted.
+	// KeepHandedOff makes Open fill in replay.State.HandedOff.
 	KeepHandedOff bool
-	// Segment is the size at which the log begins another segment, in bytes; 0: segmentBytes.
+	// SegmentSize is the size in bytes at which the log starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
-	// Driver is nil but in the simulator.
+	// Driver is nil except in the simulator.
 	Driver Driver
 }
 
-// Store writes the log of a node's shards, and checkpoints of these.
+// Store writes a node's log and the checkpoints of its shards to disk.
 type Store struct {
 	o           Options
 	log         *changelog.Log
 	reader      *changelog.Reader
 	policy      atomic.Int32
-	full        atomic.Bool // there is no room on the disk
+	full        atomic.Bool // the disk cannot accept the log at the moment
 	syncer      syncer
 	checkpoints checkpointState
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
 	file     vfs.File
-	reserved int64  // up to which size of the last segment there is room
-	end      uint64 // position up to which the log was written
+	reserved int64  // size up to which the last segment is preallocated
+	end      uint64 // position up to which the log has been written
 	buf      []byte
 	failed   writeFailure
 }
 
-// segment is a file of the log.
+// segment is one file of the log.
 type segment struct {
 	start uint64
 	size  int64
@@ -94,16 +97,16 @@ type segment struct {
 
 func (s segment) name() string { return fmt.Sprintf("%016x.log", s.start) }
 
-// Full tells whether the disk has no room. Then writes must be refused before they are executed.
+// Full reports whether the disk is out of space, in which case writes must be rejected before they are executed.
 func (s *Store) Full() bool { return s.full.Load() }
 
-// SetPolicy changes when the log is made durable.
+// SetPolicy changes the sync policy.
 func (s *Store) SetPolicy(p Policy) {
 	s.policy.Store(int32(p))
 	s.syncer.wake()
 }
 
-// start makes a store that goes on at a position, and starts to write.
+// start creates a Store that continues the log at position end, and starts writing.
 func start(o Options, segments []segment, end uint64) (*Store, error) {
 	o.SegmentSize = cmp.Or(o.SegmentSize, segmentBytes)
 	s := &Store{o: o, log: o.Log, segments: segments, end: end}
@@ -120,8 +123,8 @@ func start(o Options, segments []segment, end uint64) (*Store, error) {
 	return s, nil
 }
 
-// Renew goes on in another directory, which is empty, and closes the files of the last one. The node must not have had
-// a shard yet. It returns the directory's number, see Restored.ID.
+// SwitchDirectory continues in another directory, which must be empty, and closes the files in the old one. The node
+// must not have held any shard yet. It returns the new directory's ID; see Restored.ID.
 func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if id, err = loadOrCreateID(fs, nil); err != nil {
 		return 0, err
@@ -138,7 +141,7 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	return id, fs.SyncDir()
 }
 
-// begin begins the next segment. The caller holds the mutex, if others know the store.
+// startSegment starts a new segment. The caller must hold s.mu if s is already shared.
 func (s *Store) startSegment() error {
 	next := segment{start: s.end}
 	f, err := s.o.FS.Create(next.name())
@@ -153,7 +156,7 @@ func (s *Store) startSegment() error {
 	if s.file != nil {
 		s.syncer.retire(s.file)
 	}
-	if n := len(s.segments); n > 0 && s.segments[n-1].start == next.start { // it had no records
+	if n := len(s.segments); n > 0 && s.segments[n-1].start == next.start { // the previous segment had no records
 		s.segments = s.segments[:n-1]
 	}
 	next.size = int64(magicBytes)
@@ -162,7 +165,7 @@ func (s *Store) startSegment() error {
 	return nil
 }
 
-// reserve reserves room for what will be written next. The caller holds the mutex.
+// reserve preallocates space for upcoming writes. The caller must hold s.mu.
 func (s *Store) reserve() {
 	last := &s.segments[len(s.segments)-1]
 	enough := s.reserved-last.size >= reserveBelow
@@ -176,9 +179,9 @@ func (s *Store) reserve() {
 		}
 	}
 	if err != nil && !s.full.Load() {
-		s.o.Logger.Warn("the disk has no room for the log: writes are refused until there is some", "error", err)
+		s.o.Logger.Warn("no disk space for the log; rejecting writes until space is freed", "error", err)
 	} else if err == nil && s.full.Load() {
-		s.o.Logger.Warn("the disk takes the log again: writes are accepted")
+		s.o.Logger.Warn("log disk is writable again; accepting writes")
 	}
 	s.setFull(err != nil)
 }
@@ -189,7 +192,8 @@ func (s *Store) setFull(full bool) {
 	}
 }
 
-// take writes records to the log. It is the changelog's reader, so event loops call it.
+// consume writes records to the current segment. It is the callback of the store's changelog.Reader, so it runs on
+// event loops.
 func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +209,7 @@ func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 	s.commitWritten(r)
 }
 
-// written says that the log is safe as far as it was written, if that is enough.
+// commitWritten commits the log up to the written position or, if the policy requires a sync first, wakes the syncer.
 func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
 	case Policy(s.policy.Load()) == Always:
@@ -215,7 +219,7 @@ func (s *Store) commitWritten(r *changelog.Reader) {
 	}
 }
 
-// write writes records as one frame. The caller holds the mutex.
+// write writes records as one frame. The caller must hold s.mu.
 func (s *Store) write(records []byte, end uint64) error {
 	last := &s.segments[len(s.segments)-1]
 	if last.size >= s.o.SegmentSize {
@@ -240,7 +244,7 @@ func (s *Store) write(records []byte, end uint64) error {
 	return nil
 }
 
-// Close writes what the log still has, makes it durable and ends the store. Nothing may change any more.
+// Close writes the remaining records, syncs them and closes the store. The shards must no longer be changing.
 func (s *Store) Close() error {
 	s.log.Flush()
 	s.syncer.stop(s)
@@ -254,11 +258,11 @@ func (s *Store) Close() error {
 		return err
 	}
 	last := s.segments[len(s.segments)-1]
-	return s.o.FS.Truncate(last.name(), last.size) // gives back what was reserved
+	return s.o.FS.Truncate(last.name(), last.size) // releases the preallocated space
 }
 
-// mark writes a frame without records, which says that the log is durable to its end, and closes the file. So damage
-// of the last records does not look like an unfinished write.
+// writeCloseMarker writes an empty frame that declares the log durable up to its end, and closes the file. Corruption
+// of the last records then cannot be mistaken for a torn write.
 func (s *Store) writeCloseMarker() error {
 	if s.syncer.durable.Load() != s.end {
 		return s.file.Close()
@@ -270,7 +274,7 @@ func (s *Store) writeCloseMarker() error {
 	return errors.Join(err, s.file.Close())
 }
 
-// Bytes returns the size of the log on the disk.
+// Bytes returns the size of the log on disk.
 func (s *Store) Bytes() (size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +284,8 @@ func (s *Store) Bytes() (size int64) {
 	return size
 }
 
-// cut begins another segment, unless the last one has no records, and returns its position.
+// rotate starts a new segment, unless the current one is empty, and returns the position at which the last segment
+// starts.
 func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -294,7 +299,7 @@ func (s *Store) rotate() (uint64, error) {
 	return s.end, err
 }
 
-// forget removes the segments that have only records up to a position. The last one stays.
+// removeSegments removes the segments that contain no records after upTo. The last segment is never removed.
 func (s *Store) removeSegments(upTo uint64) error {
 	s.mu.Lock()
 	n := 0
@@ -303,7 +308,7 @@ func (s *Store) removeSegments(upTo uint64) error {
 	}
 	old := slices.Clone(s.segments[:n])
 	s.mu.Unlock()
-	for _, g := range old { // in their order, so that no gap is left if this ends halfway
+	for _, g := range old { // oldest first, so that an interruption leaves no gap
 		if err := s.o.FS.Remove(g.name()); err != nil {
 			return err
 		}

@@ -10,40 +10,41 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// syncEvery is how often EverySecond makes the log durable.
+// syncInterval is the time between syncs under EverySecond.
 const syncInterval = time.Second
 
-// syncer makes the log durable, on a goroutine of its own.
+// syncer syncs the log on a goroutine of its own.
 type syncer struct {
-	durable      atomic.Uint64 // position
-	lastDuration atomic.Int64  // nanoseconds of the last sync, 0: it had nothing to do
-	wakeCh       chan struct{} // has an element if there is something to do now
-	quit         chan struct{} // closed when the syncer must end
-	done         chan struct{} // closed when it has ended
-	driver       Driver        // nil: it has its goroutine
+	durable      atomic.Uint64 // position up to which the log is durable
+	lastDuration atomic.Int64  // in nanoseconds; 0 if the last sync had nothing to do
+	wakeCh       chan struct{} // signals that there is work to do
+	quit         chan struct{} // closed to stop the syncer
+	done         chan struct{} // closed once the syncer has stopped
+	driver       Driver        // if not nil, replaces the goroutine
 
 	mu               sync.Mutex
 	retired          []vfs.File // earlier segments that are not durable yet
 	state            syncState
-	durableAtFailure uint64      // up to where the log was durable when it was trusted last
-	abort            func()      // ends the checkpoint that is being made, may be nil
+	durableAtFailure uint64      // the durable position when state last left stateHealthy
+	abort            func()      // cancels the checkpoint in progress; may be nil
 	syncMu           sync.Locker // held during a sync
 }
 
-// trust tells whether what was written is on the disk. After a sync has failed the system may have dropped what it had
-// not written, and later syncs succeed without that. The next round of checkpoints makes it good, see rewrite.
+// syncState says whether a successful sync can be trusted. After a failed sync, the operating system may have dropped
+// the unwritten data, and later syncs succeed without it. The next checkpoint round repairs this; see
+// Store.rewriteSegments.
 type syncState uint8
 
 const (
 	stateHealthy    syncState = iota
 	stateFailed               // a sync has failed
-	stateRecovering           // checkpoints are being made since
+	stateRecovering           // checkpoints are being taken to recover from the failure
 )
 
-// ErrLost means that a sync has failed, so what was written to the log before may not be on the disk.
-var ErrSyncFailed = errors.New("the disk has failed to keep what was written: new checkpoints of all shards are needed")
+// ErrSyncFailed means that a sync has failed, so data written to the log before then may not be on disk.
+var ErrSyncFailed = errors.New("log sync failed: recent writes may not be on disk until the next checkpoint")
 
-// distrusts tells whether the log may have lost something.
+// syncFailed reports whether a sync has failed and the store has not recovered yet.
 func (y *syncer) syncFailed() bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -71,7 +72,7 @@ func (y *syncer) start(s *Store, durable uint64) {
 	go y.run(s)
 }
 
-// stir makes the syncer look for work now.
+// wake makes the syncer check for work now.
 func (y *syncer) wake() {
 	if y.driver != nil {
 		y.driver.Wake()
@@ -83,7 +84,7 @@ func (y *syncer) wake() {
 	}
 }
 
-// stop ends the syncer after a last sync.
+// stop stops the syncer after a final sync.
 func (y *syncer) stop(s *Store) {
 	if y.driver != nil {
 		s.maintain(true)
@@ -93,7 +94,7 @@ func (y *syncer) stop(s *Store) {
 	<-y.done
 }
 
-// retire takes over a segment that was written to its end.
+// retire takes ownership of a finished segment's file, which the next sync closes.
 func (y *syncer) retire(f vfs.File) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -117,19 +118,20 @@ func (y *syncer) run(s *Store) {
 	}
 }
 
-// tend reserves room for the log. It makes that durable if this is due, and with Always.
+// maintain reserves disk space for the log, and syncs the log if due is set or the policy is Always.
 func (s *Store) maintain(due bool) {
 	s.mu.Lock()
 	s.reserve()
 	s.mu.Unlock()
 	if due || Policy(s.policy.Load()) == Always {
 		if err := s.Sync(); err != nil {
-			s.o.Logger.Error("the log on the disk cannot be made durable", "error", err)
+			s.o.Logger.Error("log sync failed", "error", err)
 		}
 	}
 }
 
-// take returns the retired segments, which give brings back if they are not durable after all.
+// takeRetired removes and returns the retired segments. If syncing them fails, the caller puts them back with
+// restoreRetired.
 func (y *syncer) takeRetired() (retired []vfs.File, state syncState) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -145,7 +147,7 @@ func (y *syncer) restoreRetired(retired []vfs.File) {
 	y.retired = append(retired, y.retired...)
 }
 
-// Sync makes durable what was written so far.
+// Sync makes everything written so far durable.
 func (s *Store) Sync() error {
 	y := &s.syncer
 	y.syncMu.Lock()
@@ -178,7 +180,7 @@ func (s *Store) Sync() error {
 	return nil
 }
 
-// syncFiles syncs the retired segments and the present one.
+// syncFiles syncs the retired segments and the current one.
 func (s *Store) syncFiles(retired []vfs.File, file vfs.File) error {
 	for _, f := range append(slices.Clone(retired), file) {
 		if err := f.Sync(); err != nil {
@@ -187,20 +189,21 @@ func (s *Store) syncFiles(retired []vfs.File, file vfs.File) error {
 			return errors.Join(ErrSyncFailed, err)
 		}
 	}
-	if len(retired) > 0 { // there is a new file
+	if len(retired) > 0 { // a new file has been created
 		return s.o.FS.SyncDir()
 	}
 	return nil
 }
 
-// regain ends the attempt to make a failed sync good. If all shards are on the disk what was written counts as safe again.
+// finishRecovery ends an attempt to recover from a failed sync. If all is true, every shard's data is on disk again,
+// and the written records count as committed.
 func (s *Store) finishRecovery(all bool) {
 	if !all {
 		s.syncer.setState(stateFailed)
 		return
 	}
 	s.syncer.setState(stateHealthy)
-	s.o.Logger.Warn("all shards are on the disk again")
+	s.o.Logger.Warn("recovered from failed log sync; all shards are on disk")
 	s.reader.Commit(s.syncer.durable.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Rewind cuts off the log in a directory at a position at which a frame ends. No Store may be open. A crash meanwhile does no
-// harm if Rewind is called again. The next records have positions after end, which is how far the log was.
+// Truncate cuts off the log in a directory at position, which must be the end of a frame. New records get positions
+// after end, the log's previous last position. No Store may have the directory open. A crash during Truncate is
+// harmless, provided that Truncate is called again.
 func Truncate(fs vfs.FS, position, end uint64) error {
 	names, err := fs.List()
 	if err != nil {
@@ -19,13 +20,13 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if err := l.find(names); err != nil {
 		return err
 	}
-	for n, at := range l.checkpoints { // any will do
+	for n, at := range l.checkpoints { // the first one found is enough for the error
 		if at > position {
-			return fmt.Errorf("%s is of a later moment than position %d", checkpointName(n, at), position)
+			return fmt.Errorf("checkpoint %s is newer than position %d", checkpointName(n, at), position)
 		}
 	}
 	if len(l.segments) == 0 || l.segments[0].start > position {
-		return fmt.Errorf("the log does not have position %d any more", position)
+		return fmt.Errorf("the log no longer contains position %d", position)
 	}
 	for _, g := range slices.Backward(l.segments) {
 		if g.start <= position {
@@ -38,7 +39,7 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	return nil
 }
 
-// rewind cuts off the last segment.
+// truncateSegment truncates what is now the last segment.
 func (l *loader) truncateSegment(g segment, position, end uint64) error {
 	f, err := l.open(g)
 	if f != nil {

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// retryEvery is how often a write is tried again that has failed.
+// retryInterval is the time between retries of a failed write.
 const retryInterval = 200 * time.Millisecond
 
-// failed has what could not be written. It is kept in memory, and nobody hears of these changes, until the disk takes
-// it. There is little of it: clients with a part in it are not read, and writes are refused.
+// writeFailure buffers the records that could not be written. Their changes are not acknowledged until the disk accepts
+// them. The buffer stays small, because the node stops reading from the affected clients and rejects new writes.
 type writeFailure struct {
-	err     error // nil: nothing has failed
+	err     error // nil if no write has failed
 	records []unwritten
 }
 
@@ -24,11 +24,11 @@ func (f *writeFailure) buffer(records []byte, end uint64) {
 	f.records = append(f.records, unwritten{slices.Clone(records), end})
 }
 
-// begin begins to try again.
+// startRetrying records a failed write and starts retrying it in the background.
 func (f *writeFailure) startRetrying(s *Store, err error) {
 	f.err = err
 	s.setFull(true)
-	s.o.Logger.Error("the log cannot be written to the disk: writes wait, and new ones are refused, until it can", "error", err)
+	s.o.Logger.Error("log write failed; delaying pending writes and rejecting new ones", "error", err)
 	if s.o.Driver != nil {
 		return
 	}
@@ -41,7 +41,7 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 				return
 			case <-ticker.C:
 				if s.retry() {
-					s.o.Logger.Warn("the log can be written again: nothing was lost")
+					s.o.Logger.Warn("log writes resumed; no data was lost")
 					return
 				}
 			}
@@ -49,12 +49,12 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 	}()
 }
 
-// retry writes what could not be written, and tells whether that was all.
+// retry writes the buffered records and reports whether all of them were written.
 func (s *Store) retry() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.segments[len(s.segments)-1]
-	if err := s.o.FS.Truncate(last.name(), last.size); err != nil { // part of a frame may be there
+	if err := s.o.FS.Truncate(last.name(), last.size); err != nil { // drop any partially written frame
 		s.failed.err = err
 		return false
 	}

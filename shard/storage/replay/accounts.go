@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// Accounts are the node-wide counters to which a Replay charges its memory. Any of them may be nil. The section "Memory
-// accounting" of ARCHITECTURE.md describes the model.
+// Accounts holds the node-wide counters to which a Replay charges its memory; see engine.Memory. Any of them may be
+// nil.
 type Accounts struct {
 	// Data is charged with the bytes of the shards that the log's primary serves.
 	Data *atomic.Int64
-	// Transit is charged with the bytes of shards that are moving to the primary, or that it has given away.
+	// Transit is charged with the bytes of shards that are moving to the primary or that it has handed off.
 	Transit *atomic.Int64
 	// Freeing counts the shards in Data that have deleted values whose memory has not been freed yet.
 	Freeing *atomic.Int64
@@ -64,11 +64,11 @@ func (l *ledger) moveTo(accounts Accounts, final bool) {
 	l.accounts, l.closed = accounts, final
 }
 
-// ChargeTo moves the memory of the shards to other accounts, which are kept up to date until Close or End. It may be
+// ChargeTo moves the memory of the shards to other accounts, which are kept up to date until Close or Finish. It may be
 // called from any goroutine.
 func (r *Replay) ChargeTo(accounts Accounts) { r.workers.ledger.moveTo(accounts, false) }
 
-// Used returns the bytes of all shards. It may be called from any goroutine.
+// Used returns the total size of the shards in bytes. It may be called from any goroutine.
 func (r *Replay) Used() int64 {
 	l := &r.workers.ledger
 	l.mu.Lock()
@@ -95,7 +95,7 @@ func (d *Data) charge(l *ledger, granularity int64) {
 	}
 }
 
-// credit takes data that the Replay no longer holds out of the ledger.
+// credit removes data that the Replay no longer holds from the ledger.
 func (d *Data) credit(l *ledger) {
 	l.add(usage{}.minus(d.charged))
 	d.charged = usage{}

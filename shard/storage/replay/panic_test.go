@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// TestPanicFailsTheReplay checks that a defect in a worker ends the replay with an error, and not the process.
+// TestPanicFailsTheReplay verifies that a panic in a worker fails the replay instead of crashing the process.
 func TestPanicFailsTheReplay(t *testing.T) {
 	r := replay.New(nil, true)
 	r.Do(0, func() { panic("a defect") })

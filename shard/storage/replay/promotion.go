@@ -7,18 +7,19 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// adopt returns data that has not come by the log.
+// adopt wraps a keyspace whose contents did not come from the log.
 func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 	return &Data{KS: ks, in: keyspace.NewImport(ks, makers), Unsaved: true}
 }
 
-// Inherit does to the copy what the log's owner does when it takes over from the process of, whose log has come to from. It gets
-// the shards in epochs, under those, and the sagas. The rest of from is freed. position is how far the log is.
+// ApplyPromotion mirrors a failover in which the primary of this log takes over from failedIncarnation, whose own log
+// was replayed into from. r receives the shards listed in epochs, under those epochs, and all sagas. The rest of from
+// is freed. position is the current position of r's log.
 func (r *Replay) ApplyPromotion(from *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
-	for n, epoch := range epochs { // the order has no effect
+	for n, epoch := range epochs { // iteration order does not matter
 		if s, ok := from.Shards[n]; ok {
 			d := adopt(s.KS, r.makers)
-			r.ApplySnapshot(n, d, 0, nil) // which weighs it
+			r.ApplySnapshot(n, d, 0, nil) // charges its memory
 			r.Install(n, d, epoch, 0)
 			delete(from.Shards, n)
 		}
@@ -34,7 +35,8 @@ func (r *Replay) ApplyPromotion(from *State, failedIncarnation uint64, epochs ma
 	from.Close()
 }
 
-// Handed does to a shard what Take has done, but keeps its data as that of one which was given away.
+// MarkHandedOff stops applying records to a shard, as Detach does, but keeps its data as that of a shard that was
+// handed off.
 func (r *Replay) MarkHandedOff(n int) {
 	if s := r.shards[n]; s != nil && s.data != nil {
 		r.drop(n, &s.handedOff)
@@ -43,7 +45,8 @@ func (r *Replay) MarkHandedOff(n int) {
 	}
 }
 
-// Peek returns a shard as End would, but without its data. It is the zero value if End would return none.
+// Peek returns the Shard that Finish would return for n, but without its data. The result is the zero value if Finish
+// would return none.
 func (r *Replay) Peek(n int) Shard {
 	switch s := r.shards[n]; {
 	case s == nil:
@@ -55,10 +58,11 @@ func (r *Replay) Peek(n int) Shard {
 	}
 }
 
-// Outcomes returns how the sagas have ended that r still knows of. The list is r's own.
+// Outcomes returns the saga outcomes that r still remembers. The slice belongs to r.
 func (r *Replay) Outcomes() []Outcome { return r.outcomes }
 
-// Sagas returns records that tell another Replay all that r knows of sagas.
+// EncodeSagas returns records from which another Replay can restore the prepared and committed sagas that r knows
+// about.
 func (r *Replay) EncodeSagas() (records []byte) {
 	for _, o := range r.outcomes {
 		if o.Committed {
@@ -73,7 +77,7 @@ func (r *Replay) EncodeSagas() (records []byte) {
 	return records
 }
 
-// SetSagas replaces what r knows of sagas by what Sagas has returned. position is how far the log is.
+// RestoreSagas replaces r's saga state with the output of EncodeSagas. position is the current position of the log.
 func (r *Replay) RestoreSagas(records []byte, position uint64) error {
 	r.prepared, r.outcomes, r.tombstones = nil, nil, 0
 	clear(r.sagas)
@@ -85,9 +89,9 @@ func (r *Replay) RestoreSagas(records []byte, position uint64) error {
 	})
 }
 
-// Unsave makes the data of all shards Unsaved, also of those that are arriving.
+// MarkUnsaved sets Data.Unsaved on all shards, including those that are arriving.
 func (r *Replay) MarkUnsaved() {
-	for _, s := range r.shards { // the order has no effect
+	for _, s := range r.shards { // iteration order does not matter
 		for _, d := range []*Data{s.data, s.arriving} {
 			if d != nil {
 				d.Unsaved = true
@@ -96,7 +100,7 @@ func (r *Replay) MarkUnsaved() {
 	}
 }
 
-// Wait is Replay.Do, and returns when f has run. After an error it does not run.
+// DoAndWait is like Do, but waits until f has run. If the replay has failed, it returns the error and f does not run.
 func (r *Replay) DoAndWait(n int, f func()) error {
 	if err := r.workers.err(); err != nil {
 		return err

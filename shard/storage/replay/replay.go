@@ -11,47 +11,49 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Replay carries out records in their order. One goroutine at a time may use it: it takes them apart, and others carry
-// out their operations.
+// Replay applies log records in order. It is not safe for concurrent use. The calling goroutine parses the records, and
+// worker goroutines apply their operations.
 type Replay struct {
 	makers  *keyspace.Makers
 	partial bool
-	// Former returns what a shard had that this node has had last under an epoch, nil: this node does not have that. It may wait.
+	// PromotedData returns the local copy of shard n as of the given epoch, or nil if this node has none. It supplies
+	// the data for a promotion, which is not in the log. It may block.
 	PromotedData func(n int, epoch uint64) *keyspace.Keyspace
-	// Parted makes End return State.Parted.
+	// KeepHandedOff makes Finish fill in State.HandedOff.
 	KeepHandedOff bool
 	workers       workers
 	closed        bool
 	shards        map[int]*shard
 	prepared      []Prepared
-	sagas         map[changelog.Saga]int // index in prepared
+	sagas         map[changelog.Saga]int // indexes into prepared
 	outcomes      []Outcome
-	tombstones    int // zero values in prepared
+	tombstones    int // number of zeroed entries in prepared
 	spares        copyPool
 }
 
-// shard is the copy of a shard.
+// shard is the replay state of one shard.
 type shard struct {
-	data               *Data // nil: the node does not have the shard, or the log not its data
-	epoch              uint64
-	position           uint64 // what the log has up to there is in data
-	missing            bool   // the node has the shard, and its data is still to come, see Put
-	changesWithoutData bool   // the log has changes of it without its data, which is an error unless the shard leaves
-	handedOff          *Data  // what the shard had when it was closed, see Take
-	arriving           *Data  // of the last move, nil: there is none
-	finishedMove       uint64 // the number of that, 0: it is not complete
+	data     *Data // nil if the log's node does not serve the shard or its data is unavailable
+	epoch    uint64
+	position uint64 // data already includes the records up to this position
+	missing  bool   // the log's node serves the shard, but its data has yet to arrive; see Install
+	// The log changed the shard while it had no data; an error unless the shard is closed later.
+	changesWithoutData bool
+	handedOff          *Data  // the shard's data at the time it was closed; see Detach
+	arriving           *Data  // data of the most recent move, or nil
+	finishedMove       uint64 // number of that move, or 0 while it is incomplete
 }
 
-// New begins a replay. Close or End must follow. partial tells that the log has begun before the first record: then
-// shards are missing until Put brings them.
+// New starts a replay. The caller must call Close or Finish. partial means that the log started before the first record
+// that will be applied, so shards are missing until Install provides them.
 func New(makers *keyspace.Makers, partial bool) *Replay {
 	r := &Replay{makers: makers, partial: partial, shards: map[int]*shard{}, sagas: map[changelog.Saga]int{}}
 	r.workers.start()
 	return r
 }
 
-// Put brings a copy of a shard, under an epoch, which is exact at a position of the log. What is known of the shard so
-// far is forgotten.
+// Install sets the data of shard n to a snapshot that is consistent at the given epoch and log position. It discards
+// any previous data of the shard.
 func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 	s := r.shard(n)
 	r.drop(n, &s.data)
@@ -59,15 +61,15 @@ func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 	s.data, s.epoch, s.position, s.missing = d, epoch, position, false
 }
 
-// Fill carries out operations on data that Put will bring. Its shard's number is n.
+// ApplySnapshot applies snapshot operations to d, which will later be passed to Install for shard n.
 func (r *Replay) ApplySnapshot(n int, d *Data, time int64, ops []byte) {
 	r.workers.send(n, change{to: d, time: time, ops: ops})
 }
 
-// Discard frees data that was not put.
+// Discard frees data that was never installed.
 func (r *Replay) Discard(n int, d *Data) { r.drop(n, &d) }
 
-// shard returns what is known of a shard.
+// shard returns the state of shard n, creating it if necessary.
 func (r *Replay) shard(n int) *shard {
 	s := r.shards[n]
 	if s == nil {
@@ -77,7 +79,7 @@ func (r *Replay) shard(n int) *shard {
 	return s
 }
 
-// Has returns the epochs of the shards that are there.
+// Epochs returns the epoch of each shard whose data is present.
 func (r *Replay) Epochs() map[int]uint64 {
 	all := map[int]uint64{}
 	for n, s := range r.shards {
@@ -88,7 +90,8 @@ func (r *Replay) Epochs() map[int]uint64 {
 	return all
 }
 
-// Arriving returns the shards that moves are bringing, and of whose data the log has all so far.
+// Arriving returns the shards that are moving to the log's node and whose data has been received from the start of the
+// move.
 func (r *Replay) Arriving() (all []int) {
 	for n, s := range r.shards {
 		if s.arriving != nil {
@@ -99,7 +102,8 @@ func (r *Replay) Arriving() (all []int) {
 	return all
 }
 
-// Data returns the copy of a shard, nil: it is not there under this epoch. Only functions that Do runs may use its keyspace.
+// Data returns the data of a shard, or nil if it is not present under this epoch. Only functions run by Do may use its
+// keyspace.
 func (r *Replay) Data(n int, epoch uint64) *Data {
 	if s := r.shards[n]; s != nil && s.epoch == epoch {
 		return s.data
@@ -107,8 +111,9 @@ func (r *Replay) Data(n int, epoch uint64) *Data {
 	return nil
 }
 
-// Take returns the copy of a shard once everything that has come was carried out, and goes on without it. The log's owner has
-// given the shard away, and may have said so in the log. KS is nil if the copy is not there.
+// Detach waits until all received operations on a shard have been applied, and then removes the shard from the replay
+// and returns it. It is used when the primary has handed the shard off, whether or not the log says so yet. KS is nil
+// if the data is not present.
 func (r *Replay) Detach(n int) (Shard, error) {
 	s := r.shards[n]
 	if s == nil || s.data == nil && s.handedOff == nil {
@@ -118,7 +123,7 @@ func (r *Replay) Detach(n int) (Shard, error) {
 	if data == nil {
 		data, s.handedOff = s.handedOff, nil
 	} else {
-		s.data, s.missing = nil, true // what its owner may still write is not needed
+		s.data, s.missing = nil, true // ignore any further records for this shard
 	}
 	return Shard{Epoch: s.epoch, KS: data.KS}, r.DoAndWait(n, func() {
 		data.Finish()
@@ -126,7 +131,8 @@ func (r *Replay) Detach(n int) (Shard, error) {
 	})
 }
 
-// Part frees the copies of shards that the log's owner has given away under an epoch before the one that now returns.
+// FreeHandedOff frees the data of the shards that the primary handed off under an epoch older than the one that
+// currentEpoch returns.
 func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	for n, s := range r.shards {
 		if s.handedOff != nil && s.epoch < currentEpoch(n) {
@@ -135,13 +141,13 @@ func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	}
 }
 
-// Do runs f once all earlier operations on a shard were carried out, before later ones.
+// Do runs f on the worker of shard n, after all earlier operations on the shard and before all later ones.
 func (r *Replay) Do(n int, f func()) {
 	r.workers.send(n, change{do: f})
 	r.workers.flush()
 }
 
-// Close waits until everything is carried out, and frees the shards. It does nothing after End.
+// Close waits for the workers and frees the shards. It does nothing after Finish.
 func (r *Replay) Close() {
 	if r.closed {
 		return
@@ -149,7 +155,7 @@ func (r *Replay) Close() {
 	r.closed = true
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
-	for _, s := range r.shards { // the order has no effect
+	for _, s := range r.shards { // iteration order does not matter
 		for _, d := range []*Data{s.data, s.handedOff, s.arriving} {
 			if d != nil {
 				d.KS.Close()
@@ -158,7 +164,8 @@ func (r *Replay) Close() {
 	}
 }
 
-// End waits until everything is carried out, and returns what has come of it. The Replay must not be used any more.
+// Finish waits until everything has been applied and returns the resulting state. The Replay must not be used
+// afterwards.
 func (r *Replay) Finish() (*State, error) {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
@@ -193,7 +200,7 @@ func (r *Replay) Finish() (*State, error) {
 	return all, nil
 }
 
-// Records carries out records, which end at a position. Their memory must not change any more.
+// Apply applies records, the last of which ends at position end. The caller must not modify their memory afterwards.
 func (r *Replay) Apply(records []byte, end uint64) error {
 	start := end - uint64(len(records))
 	return changelog.Each(records, func(rec *changelog.Record) error {
@@ -211,8 +218,8 @@ func (r *Replay) Apply(records []byte, end uint64) error {
 	})
 }
 
-// Now is Records for a few records, which the caller's goroutine carries out, and keeps the memory of. It returns
-// false, and does nothing, if earlier ones are still to be carried out, or if these commit a large saga.
+// TryApplyInline is like Apply, but applies a few records on the calling goroutine and does not retain their memory. It
+// does nothing and returns false if earlier records are still being applied, or if these records commit a large saga.
 func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err error) {
 	if !r.workers.idle() || r.commitsLargeSaga(records) {
 		return false, nil
@@ -227,33 +234,34 @@ func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err erro
 	return true, err
 }
 
-// collectAtOnce is how many elements of each shard Collect frees. That takes about 100 µs.
+// collectBatch is the number of elements per shard that Collect frees, which takes about 100 µs.
 const collectBatch = 2000
 
-// Collect frees some of what was deleted, on the caller's goroutine, and tells whether there is more. Records do that too,
-// but a shard may get none for long. It does nothing while some are being carried out.
+// Collect frees part of the memory of deleted values on the calling goroutine, and reports whether more remains.
+// Applying records also frees memory, but a shard may receive none for a long time. Collect does nothing while records
+// are being applied.
 func (r *Replay) Collect() (more bool) {
 	if r.closed || !r.workers.idle() {
 		return false
 	}
-	for _, s := range r.shards { // the order has no effect
+	for _, s := range r.shards { // iteration order does not matter
 		if d := s.data; d != nil {
 			d.KS.Collect(collectBatch)
 			d.KS.Trim()
-			d.charge(&r.workers.ledger, 1) // also data that came by Former, and has not changed since
+			d.charge(&r.workers.ledger, 1) // also covers data from PromotedData that has not changed since
 			more = more || d.KS.HasGarbage()
 		}
 	}
 	return more
 }
 
-// Flush makes the workers carry out what they have got, and returns their errors so far.
+// Flush sends the buffered operations to the workers and returns any error that they have encountered so far.
 func (r *Replay) Flush() error {
 	r.workers.flush()
 	return r.workers.err()
 }
 
-// part carries out a part of a record that is not of a prepared saga.
+// applyPart applies one part of a record that is not a Prepared, Committed or Aborted record.
 func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) error {
 	s := r.shard(p.Shard)
 	if kind == changelog.Closed {
@@ -288,7 +296,7 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) er
 		s.arriving, s.finishedMove = NewData(r.makers, o.First, o.Slots, o.Seed), 0
 		s.arriving.inTransit = true
 	case changelog.MoveData:
-		if s.arriving != nil { // else the move has begun before the first record
+		if s.arriving != nil { // otherwise the move started before the first record
 			return r.apply(s.arriving, p)
 		}
 	case changelog.MoveFinished:
@@ -299,10 +307,10 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) er
 	return nil
 }
 
-var errNoShard = errors.New("a change of a shard that is not there")
+var errNoShard = errors.New("the log changes a shard whose data is missing")
 
-// lacking returns an error if the node has a shard at the end of the log whose data is not there. A shard that has left before
-// has no checkpoint, though the log may still have its last changes.
+// checkComplete returns an error if the node serves a shard at the end of the log but the shard's data is missing. A
+// shard that left earlier is fine: it has no checkpoint, although the log may still contain its last changes.
 func (r *Replay) checkComplete() error {
 	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
 		if r.shards[n].changesWithoutData {
@@ -320,7 +328,7 @@ func (r *Replay) apply(to *Data, p *changelog.Part) error {
 	return nil
 }
 
-// drop frees data of a shard.
+// drop frees *d on the shard's worker and sets it to nil.
 func (r *Replay) drop(n int, d **Data) {
 	if *d != nil {
 		gone := *d
@@ -356,7 +364,7 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 		s.missing = s.data == nil
 	case s.finishedMove == 0:
 		s.changesWithoutData = true
-	default: // by a move, or kept after a move by whose end the process has died
+	default: // opened by a move, or retained after the process died at the end of a move
 		r.setInTransit(p.Shard, s.arriving, false)
 		s.data, s.arriving, s.finishedMove = s.arriving, nil, 0
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// prepare keeps a saga's changes until its outcome is known.
+// prepare buffers a saga's changes until its outcome is known.
 func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
 	p := Prepared{Saga: rec.Saga, RecordCopy: r.spares.get(), Position: at}
 	if err := p.Set(rec); err != nil {
@@ -17,13 +17,13 @@ func (r *Replay) prepare(rec *changelog.Record, at uint64) error {
 	return nil
 }
 
-// spares are the memory of concluded sagas, for those that are prepared next.
+// copyPool keeps the memory of decided sagas for reuse by sagas that are prepared later.
 type copyPool struct {
 	list []changelog.RecordCopy
-	free int // how many of the first ones are not needed any more; the operations of the others are still to be carried out
+	free int // list[:free] can be reused; the operations of the rest have yet to be applied
 }
 
-// Up to maxSpares are kept, of up to spareBytes each: those of some groups of calls.
+// The pool keeps up to maxSpares copies of up to spareBytes each, which is enough for several batches of calls.
 const (
 	maxSpares  = 8
 	spareBytes = 128 << 10
@@ -44,9 +44,9 @@ func (s *copyPool) put(c changelog.RecordCopy) {
 	}
 }
 
-// promise adds a prepared saga.
+// addPrepared registers a prepared saga.
 func (r *Replay) addPrepared(p Prepared) {
-	if i, known := r.sagas[p.Saga]; known { // its record was written again
+	if i, known := r.sagas[p.Saga]; known { // the record was logged again
 		r.prepared[i] = Prepared{}
 		r.tombstones++
 	}
@@ -54,21 +54,21 @@ func (r *Replay) addPrepared(p Prepared) {
 	r.prepared = append(r.prepared, p)
 }
 
-// disown drops what prepared sagas have changed at a shard that leaves. Who has taken it over knows of them, and this log may
-// still get their outcomes.
+// dropPreparedParts drops the changes that prepared sagas made to a shard that is leaving the node. The new primary
+// knows about those sagas, and this log may still receive their outcomes.
 func (r *Replay) dropPreparedParts(n int) {
-	for _, i := range r.sagas { // the order has no effect
+	for _, i := range r.sagas { // iteration order does not matter
 		p := &r.prepared[i]
 		p.Parts = slices.DeleteFunc(p.Parts, func(part changelog.Part) bool { return part.Shard == n })
 	}
 }
 
-// conclude makes the changes of a saga that has committed count.
+// applyOutcome records the outcome of a saga, and applies its changes if it committed.
 func (r *Replay) applyOutcome(rec *changelog.Record, at uint64) error {
 	i, known := r.sagas[rec.Saga]
 	r.outcomes = append(r.outcomes, Outcome{rec.Saga, rec.Kind == changelog.Committed, at})
 	if !known {
-		return nil // it was prepared before the shards were copied, and has its changes there
+		return nil // prepared before the snapshots, which already contain its changes
 	}
 	p := r.prepared[i]
 	r.prepared[i] = Prepared{}
@@ -90,16 +90,19 @@ func (r *Replay) applyOutcome(rec *changelog.Record, at uint64) error {
 	return nil
 }
 
-// maxAtOnce is how many bytes of operations of prepared sagas Now carries out, which takes some milliseconds.
+// maxInlineCommitBytes limits the operations of prepared sagas that TryApplyInline applies. That many bytes take a few
+// milliseconds.
 const maxInlineCommitBytes = 256 << 10
 
-// commitsMuch tells whether records commit prepared sagas with more than that. A commit is short whatever it stands for.
+// commitsLargeSaga reports whether records commit prepared sagas with more than maxInlineCommitBytes of operations. A
+// commit record is short no matter how large its saga is.
 func (r *Replay) commitsLargeSaga(records []byte) bool {
 	if len(r.sagas) == 0 {
 		return false
 	}
 	size := 0
-	_ = changelog.Each(records, func(rec *changelog.Record) error { // who carries them out meets the error, too
+	// Any error is reported when the records are applied.
+	_ = changelog.Each(records, func(rec *changelog.Record) error {
 		if i, known := r.sagas[rec.Saga]; known && rec.Kind == changelog.Committed {
 			for _, p := range r.prepared[i].Parts {
 				size += len(p.Operations)
@@ -110,10 +113,10 @@ func (r *Replay) commitsLargeSaga(records []byte) bool {
 	return size > maxInlineCommitBytes
 }
 
-// keptGone is from how many concluded sagas on their memory is used again.
+// compactThreshold is the minimum number of tombstones at which r.prepared is compacted.
 const compactThreshold = 256
 
-// tidy removes concluded sagas from the list of prepared ones.
+// compact removes the tombstones of decided sagas from r.prepared.
 func (r *Replay) compact() {
 	r.prepared, r.tombstones = slices.DeleteFunc(r.prepared, func(p Prepared) bool { return p.Position == 0 }), 0
 	for i := range r.prepared {
@@ -121,7 +124,8 @@ func (r *Replay) compact() {
 	}
 }
 
-// Forget drops the outcomes of records up to a position, for which nobody can ask any more, or which were recorded again.
+// ExpireOutcomes drops the outcomes that were logged up to position. They can no longer be queried, or have been logged
+// again since.
 func (r *Replay) ExpireOutcomes(position uint64) {
 	n, _ := slices.BinarySearchFunc(r.outcomes, position+1, func(o Outcome, at uint64) int {
 		switch {
@@ -135,14 +139,15 @@ func (r *Replay) ExpireOutcomes(position uint64) {
 	r.outcomes = slices.Clone(r.outcomes[n:])
 }
 
-// Settled returns the copy of a shard, to be read until r is used again. It is nil if that is not there under this epoch, if something
-// is still to be carried out, or if a prepared saga has changed the shard: its client may have its reply.
+// ReadableKeyspace returns the keyspace of a shard, which may be read until r is used again. It returns nil if the
+// shard is not present under this epoch, if operations are still being applied, or if a prepared saga has changed the
+// shard, because that saga's client may already have its reply.
 func (r *Replay) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	d := r.Data(n, epoch)
 	if d == nil || !r.workers.idle() || r.workers.err() != nil {
 		return nil
 	}
-	for _, i := range r.sagas { // the order has no effect
+	for _, i := range r.sagas { // iteration order does not matter
 		if slices.ContainsFunc(r.prepared[i].Parts, func(p changelog.Part) bool { return p.Shard == n }) {
 			return nil
 		}

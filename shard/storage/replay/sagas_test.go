@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// The commit of a large saga is a short record, and much to do: not for an event loop.
+// The commit of a large saga is a short record that causes a lot of work, so it must not be applied on an event loop.
 func TestLargeCommitIsNotAppliedInline(t *testing.T) {
 	for _, size := range []int{maxInlineCommitBytes, maxInlineCommitBytes + 1} {
 		r, id := New(nil, true), changelog.Saga{ID: 1, Attempt: 1}
@@ -18,13 +18,14 @@ func TestLargeCommitIsNotAppliedInline(t *testing.T) {
 		}
 		commit := changelog.AppendSaga(nil, changelog.Committed, id, nil, nil)
 		if done, err := r.TryApplyInline(commit, uint64(len(prepared)+len(commit))); err != nil || done != (size <= maxInlineCommitBytes) {
-			t.Errorf("%d bytes: done %v, %v", size, done, err)
+			t.Errorf("%d bytes: done = %v, error %v", size, done, err)
 		}
 		r.Close()
 	}
 }
 
-// A node that is cut off may lose a shard at which a saga is prepared, and learn of the commit afterwards. That is for the shard's heir to carry out.
+// A partitioned node may lose a shard on which a saga is prepared, and learn of the commit only afterwards. Applying
+// that commit is the job of the shard's new primary.
 func TestCommitAfterItsShardHasLeft(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		r, id, log := New(nil, partial), changelog.Saga{ID: 1, Attempt: 1}, changelog.New()
@@ -58,7 +59,7 @@ func TestExpiredOutcomesAreNotRecovered(t *testing.T) {
 	}
 	needed, concurrent, later := changelog.Saga{ID: 7, Attempt: 1}, changelog.Saga{ID: 1000, Attempt: 1}, changelog.Saga{ID: 1001, Attempt: 1}
 	log.ExpireOutcomes(func() []changelog.Saga {
-		log.RewriteCommit(concurrent) // It commits just after the list was made.
+		log.RewriteCommit(concurrent) // commits just after the list was built
 		return []changelog.Saga{needed}
 	})
 	log.RewriteCommit(later)

@@ -5,58 +5,58 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Shard is a copy of a shard.
+// Shard is the replayed data of one shard.
 type Shard struct {
-	Epoch uint64 // under which the node had it last; 0: a move has brought the data, and its end is not known
-	Move  uint64 // then the number of that
+	Epoch uint64 // the last epoch under which the node served it; 0 if it arrived by a move whose outcome is unknown
+	Move  uint64 // the number of that move
 	KS    *keyspace.Keyspace
 }
 
-// Prepared is a saga that was prepared, and whose outcome the log does not have. Its changes are not in the shards.
+// Prepared is a prepared saga whose outcome is not in the log. Its changes have not been applied to the shards.
 type Prepared struct {
 	changelog.Saga
 	changelog.RecordCopy
 	Position uint64
 }
 
-// Outcome is that of a saga which was prepared.
+// Outcome is the outcome of a saga that was prepared.
 type Outcome struct {
 	changelog.Saga
 	Committed bool
-	Position  uint64 // of its record
+	Position  uint64 // position of the record
 }
 
-// State is what a log has made of the shards.
+// State is the result of replaying a log.
 type State struct {
 	Shards    map[int]Shard
-	HandedOff map[int]Shard // what shards had when the node gave them away
-	Prepared  []Prepared    // in the order of the log
-	Outcomes  []Outcome     // likewise
+	HandedOff map[int]Shard // the data that shards had when the node handed them off
+	Prepared  []Prepared    // in log order
+	Outcomes  []Outcome     // in log order
 }
 
 // Close frees the shards' data.
 func (s *State) Close() {
-	for _, d := range s.Shards { // the order has no effect
+	for _, d := range s.Shards { // iteration order does not matter
 		d.KS.Close()
 	}
 	s.Shards = nil
 	s.CloseHandedOff()
 }
 
-// CloseParted frees the data of the shards that were given away.
+// CloseHandedOff frees the data of the shards that were handed off.
 func (s *State) CloseHandedOff() {
-	for _, d := range s.HandedOff { // the order has no effect
+	for _, d := range s.HandedOff { // iteration order does not matter
 		d.KS.Close()
 	}
 	s.HandedOff = nil
 }
 
-// Data is a keyspace that is being filled.
+// Data is a keyspace to which operations are being applied.
 type Data struct {
 	KS *keyspace.Keyspace
-	// Lenient makes operations that do not fit be skipped, as a part of the data is known to be lost.
+	// Lenient skips operations that cannot be applied. It is set when part of the data is known to be lost.
 	Lenient bool
-	// Unsaved tells that the data has not come whole by the frames that a disk has, see standby.Standby.Save.
+	// Unsaved means that the data cannot be rebuilt from the frames on disk; see standby.Standby.Save.
 	Unsaved bool
 	in      *keyspace.Import
 	// inTransit and charged belong to the worker that applies the shard's operations. See charge.
@@ -64,13 +64,13 @@ type Data struct {
 	charged   usage
 }
 
-// NewData returns an empty keyspace, as of keyspace.New.
+// NewData returns a Data with an empty keyspace. first, slots and seed are as in keyspace.New.
 func NewData(makers *keyspace.Makers, first, slots int, seed uint64) *Data {
 	ks := keyspace.New(first, slots, seed)
 	return &Data{KS: ks, in: keyspace.NewImport(ks, makers)}
 }
 
-// Apply carries out operations.
+// Apply applies a sequence of operations.
 func (d *Data) Apply(ops []byte) error {
 	err := d.in.Apply(ops)
 	if err != nil && d.Lenient {
@@ -80,5 +80,5 @@ func (d *Data) Apply(ops []byte) error {
 	return err
 }
 
-// Finish ends the last operation, so that the keyspace can be used.
+// Finish completes the last operation, so that the keyspace can be used.
 func (d *Data) Finish() { d.in.Finish() }

@@ -13,37 +13,39 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// workers carry out operations, each on some of the shards.
+// workers is a pool of goroutines that apply operations. Each shard is assigned to one worker.
 type workers struct {
 	list []*worker
 	done sync.WaitGroup
-	// now makes the caller's goroutine carry out operations, as no worker has any: some at a time.
+	// inline makes the calling goroutine apply operations itself, in batches. It is set only while all workers are
+	// idle.
 	inline      bool
 	inlineBatch []change
 	ledger      ledger
 }
 
-// worker carries out operations on some shards, in their order.
+// worker applies the operations of its shards in order.
 type worker struct {
 	ledger     *ledger
 	work       chan []change
-	next       []change // to be sent
+	next       []change // the batch that will be sent next
 	size       int
-	inFlight   atomic.Int32 // lists in work, and that which is carried out
+	inFlight   atomic.Int32 // batches that are queued in work or being applied
 	err        atomic.Pointer[error]
 	prefetcher keyspace.Prefetcher
 }
 
-// change is something to be done on a shard.
+// change is a unit of work for a shard.
 type change struct {
-	to   *Data // of the shard, or of a move
+	to   *Data // the data of the shard or of a move
 	time int64
 	ops  []byte
-	do   func() // if not nil, is called instead
+	do   func() // if not nil, called instead of applying ops
 }
 
 const (
-	// workBytes and workChanges are how much a worker gets at a time, and workQueue how many times that may wait for it.
+	// workBytes and workChanges limit the size of a worker's batch, and workQueue limits the number of batches that may
+	// wait for it.
 	workBytes   = 256 << 10
 	workChanges = 4096
 	workQueue   = 8
@@ -66,7 +68,7 @@ func (w *worker) run() {
 	}
 }
 
-// all carries out at most keyspace.MaxPrefetch changes. The memory for their lookups is prefetched together.
+// applyBatch applies at most keyspace.MaxPrefetch changes, prefetching their lookups together.
 func (w *worker) applyBatch(changes []change) {
 	defer w.containPanic()
 	if len(changes) > 1 {
@@ -78,7 +80,7 @@ func (w *worker) applyBatch(changes []change) {
 }
 
 // containPanic turns a panic into an error of the replay. Every replica applies the same records, so a record that
-// triggers a defect would otherwise end all their processes, and with them the shards of which they are the primary.
+// triggers a bug would otherwise crash all of them, and take down the shards for which they are the primary.
 func (w *worker) containPanic() {
 	if p := recover(); p != nil {
 		w.err.CompareAndSwap(nil, new(fmt.Errorf("panic while applying a log record: %v\n%s", p, debug.Stack())))
@@ -117,7 +119,7 @@ func (w *worker) apply(c *change) {
 	}
 }
 
-// send gives a change to the shard's worker.
+// send queues a change for the shard's worker.
 func (l *workers) send(shard int, c change) {
 	if l.inline {
 		if l.inlineBatch = append(l.inlineBatch, c); len(l.inlineBatch) == keyspace.MaxPrefetch {
@@ -132,10 +134,10 @@ func (l *workers) send(shard int, c change) {
 	}
 }
 
-// carryOut carries out what has gathered with now.
+// applyInline applies the changes that were queued in inline mode.
 func (l *workers) applyInline() {
 	l.list[0].applyBatch(l.inlineBatch)
-	clear(l.inlineBatch) // operations are the caller's memory
+	clear(l.inlineBatch) // the operations point into the caller's memory
 	l.inlineBatch = l.inlineBatch[:0]
 }
 
@@ -147,14 +149,15 @@ func (w *worker) flush() {
 	}
 }
 
-// flush sends what is left to be sent.
+// flush sends all partial batches to the workers.
 func (l *workers) flush() {
 	for _, w := range l.list {
 		w.flush()
 	}
 }
 
-// wait waits until a function was run that was sent, and returns the workers' errors: after one they run nothing.
+// wait blocks until done is closed or a worker fails, and returns any worker error. A worker that has failed runs
+// nothing more, so done might never be closed.
 func (l *workers) wait(done chan struct{}) error {
 	for {
 		select {
@@ -168,10 +171,10 @@ func (l *workers) wait(done chan struct{}) error {
 	}
 }
 
-// lookForErrors is how often wait looks for errors.
+// errorPollInterval is how often wait checks for worker errors.
 const errorPollInterval = 10 * time.Millisecond
 
-// idle tells whether nothing waits to be carried out.
+// idle reports whether all operations have been applied.
 func (l *workers) idle() bool {
 	for _, w := range l.list {
 		if len(w.next) > 0 || w.inFlight.Load() > 0 {
@@ -191,7 +194,7 @@ func (l *workers) err() error {
 	return nil
 }
 
-// close waits until everything is carried out.
+// close waits until all operations have been applied and the workers have exited.
 func (l *workers) close() {
 	if l.list == nil {
 		return

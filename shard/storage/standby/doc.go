@@ -1,7 +1,11 @@
-// Package standby keeps a copy of the shards of another node's process, in memory, which this node takes over if that
-// process ends.
+// Package standby maintains an in-memory replica of another node's shards, from which this node can be promoted if that
+// node's process dies.
 //
-// The owner sends frames in their order: the records of its log, from a position on, and copies of its shards. Records
-// of a shard count once its copy is exact, which the owner says between two records. A shard that comes by a move is
-// in the log whole. See Source for the owner's side.
+// The primary sends an ordered sequence of frames: the records of its log from some position onward, interleaved with
+// snapshots of its shards. The records for a shard take effect once its snapshot is consistent, which the primary
+// announces between two records. A shard that arrives by a move needs no snapshot, because all of its data is in the
+// log.
+//
+// Standby is the replica's side, and FullSync and Link are the primary's. Loader rebuilds a Standby from frames that
+// were saved on disk.
 package standby

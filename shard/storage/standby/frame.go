@@ -8,32 +8,34 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// A frame is its kind (1 byte), its numbers (8 bytes each, little endian), and its body. The values must never change,
-// as the two nodes may be of two versions.
+// A frame consists of its kind (1 byte), its header fields (8 bytes each, little endian) and its body. The comments
+// below list the header fields and then the body. The values must never change, because the two nodes may run different
+// versions.
 const (
-	frameRecords        = iota + 1 // the position at their end; records
-	frameSnapshotBegin             // shard; an Opening: a copy of the shard begins
-	frameSnapshotData              // shard; operations
-	frameSnapshotEnd               // shard, epoch, time, position; operations: with them the copy is exact at the position
-	frameExpireOutcomes            // position: outcomes of sagas before it are not needed any more
-	frameDigest                    // shard, epoch, slot, digest: what keyspace.Digest says of the slot here
-	// These are on disks only, see Standby.Save.
-	frameSagas // position; records: all that is known of sagas
-	frameLocal // 0; a frame of a copy that the standby has made of its own shard
+	frameRecords       = iota + 1 // end position; log records
+	frameSnapshotBegin            // shard; a changelog.OpenInfo
+	frameSnapshotData             // shard; operations
+	// Shard, epoch, time, position; the last operations, which make the snapshot consistent at position.
+	frameSnapshotEnd
+	frameExpireOutcomes // position before which saga outcomes are no longer needed
+	frameDigest         // shard, epoch, slot, and the slot's digest on the primary
+	// These kinds appear only on disk; see Standby.Save.
+	frameSagas // position; records that hold the complete saga state
+	frameLocal // 0; a frame of a snapshot that the standby took of its own data
 )
 
-// numbers is how many numbers a frame of a kind has.
+// headerFields is the number of header fields for each kind of frame.
 var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4, frameExpireOutcomes: 1, frameDigest: 4, frameSagas: 1, frameLocal: 1}
 
 const (
 	numberBytes = 8
-	// MaxHead is the length of the longest frame without its body.
+	// MaxHeaderSize is the size in bytes of the longest frame header.
 	MaxHeaderSize = 1 + 4*numberBytes
 )
 
 var errFrame = errors.New("standby: malformed frame")
 
-// head appends the begin of a frame.
+// appendHeader appends the kind and header fields of a frame.
 func appendHeader(to []byte, kind byte, numbers ...uint64) []byte {
 	to = append(to, kind)
 	for _, n := range numbers {
@@ -42,10 +44,10 @@ func appendHeader(to []byte, kind byte, numbers ...uint64) []byte {
 	return to
 }
 
-// RecordsHead appends what a frame of records has before them. end is the position at their end.
+// AppendRecordsHeader appends the header of a frame of log records that end at position end.
 func AppendRecordsHeader(to []byte, end uint64) []byte { return appendHeader(to, frameRecords, end) }
 
-// frame is a frame that was parsed.
+// frame is a parsed frame.
 type frame struct {
 	kind byte
 	n    [4]uint64
@@ -66,7 +68,7 @@ func parse(b []byte) (f frame, err error) {
 	return f, nil
 }
 
-// Records returns the records of a frame, and the position at their end; 0: it is another frame.
+// ParseRecords returns the log records in a frame and the position at their end. end is 0 for any other kind of frame.
 func ParseRecords(frame []byte) (records []byte, end uint64) {
 	if f, err := parse(frame); err == nil && f.kind == frameRecords {
 		return f.body, f.n[0]

@@ -9,29 +9,31 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Link brings frames to a Standby, in their order.
+// Link delivers frames to a Standby, in order.
 type Link interface {
-	// Send sends a frame, which is valid during the call. It may wait.
+	// Send sends a frame, which is valid only during the call. It may block.
 	Send(frame []byte) error
-	// Add is Send, but never waits. The frame's memory belongs to the link then.
+	// Enqueue is like Send, but never blocks and takes ownership of the frame's memory.
 	Enqueue(frame []byte)
 }
 
-// undecidedPause is after what time Fill looks again for sagas that have no outcome yet.
+// undecidedPollInterval is how often FullSync checks whether the prepared sagas have been decided.
 const undecidedPollInterval = 5 * time.Millisecond
 
-// fillRest is the Rest of a fill. It is longer than usual: the standby has half as much again to do with a chunk as the owner, and has
-// clients too.
+// fullSyncPauseFactor is the PauseFactor of a full sync. It is higher than the default because a chunk costs the
+// standby about 50% more than it costs the primary, and the standby's node has clients too.
 const fullSyncPauseFactor = 20
 
-// Fill copies a shard of this node to a standby, while it serves. The standby gets the records of log by the same link.
-// load is that of shard.Copy. The error may be shard.ErrGone, or one of ctx or the link.
+// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
+// be receiving the records of log over the same link. commandCount is used as shard.SnapshotOptions.CommandCount. The
+// error is shard.ErrGone or comes from ctx or the link.
 func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, commandCount func() uint64) error {
 	from := log.From()
 	for done := false; !done; {
 		var begin []byte
 		h.Call(func(e *engine.Engine) { begin = SnapshotBeginFrame(h.Index, e) })
-		// The standby does not know what was prepared before it got records.
+		// The standby does not know about sagas that were prepared before it started receiving records, so wait until
+		// they are decided.
 		for log.DecidedUpTo() < from {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -57,33 +59,34 @@ func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Li
 	return nil
 }
 
-// Begin returns the frame with which a copy of shard n begins.
+// SnapshotBeginFrame returns the frame that starts a snapshot of shard n.
 func SnapshotBeginFrame(n int, e *engine.Engine) []byte {
 	return append(appendHeader(nil, frameSnapshotBegin, uint64(n)), encodeParams(e.KS.Params())...)
 }
 
-// Data appends a frame with operations of that copy.
+// AppendSnapshotData appends a frame with operations of a snapshot of shard n.
 func AppendSnapshotData(to []byte, n int, ops []byte) []byte {
 	return append(appendHeader(to, frameSnapshotData, uint64(n)), ops...)
 }
 
-// Exact returns the frame with its last operations, with which it is exact at a position of the log.
+// SnapshotEndFrame returns the frame with the last operations of a snapshot, which make it consistent at the given log
+// position.
 func SnapshotEndFrame(n int, e *engine.Engine, ops []byte, position uint64) []byte {
 	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), e.Epoch(), uint64(e.KS.Now()), position), ops...)
 }
 
-// Digest returns the frame by which a standby compares a slot with what shard n has now.
+// DigestFrame returns a frame that makes a standby compare one slot with its current state in shard n.
 func DigestFrame(n int, e *engine.Engine, slot int) []byte {
 	return appendHeader(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), e.KS.Digest(slot))
 }
 
-// Forget makes the standby forget the outcomes of sagas that are in the log before a position.
+// SendExpireOutcomes makes the standby drop the saga outcomes that were logged before position.
 func SendExpireOutcomes(position uint64, to Link) {
 	to.Enqueue(appendHeader(nil, frameExpireOutcomes, position))
 }
 
-// Compare makes the standby compare a slot with that of this node's shard, see Standby.Differs. It does nothing while sagas
-// have locks there.
+// SendDigest makes the standby compare a slot with the primary's; see Standby.Diverged. It does nothing if the shard is
+// closed or has any saga locks.
 func SendDigest(h *shard.Handle, slot int, log *changelog.Log, to Link) {
 	h.Call(func(e *engine.Engine) {
 		if e.Closed() || e.AnyLocked() {

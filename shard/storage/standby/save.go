@@ -8,13 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A copy is kept on a disk as the frames that it was made of. Shards that have come in another way are added by the standby
-// itself, as frames among the others. So are all shards now and then, so that earlier frames can go.
+// A replica is stored on disk as the frames from which it was built. For shards that arrived in another way, the
+// standby takes its own snapshots and interleaves their frames with the others. It periodically does the same for all
+// shards, so that older frames can be removed.
 
-// saveChunk is about how many bytes of a shard are saved at a time, which takes about 100 µs.
+// saveChunk is the approximate number of bytes of a shard that are saved at a time, which takes about 100 µs.
 const saveChunk = 64 << 10
 
-// saving is a shard that is being saved.
+// saveState is the progress of the shard that is being saved.
 type saveState struct {
 	shard int
 	epoch uint64
@@ -22,22 +23,23 @@ type saveState struct {
 	scan  *keyspace.SnapshotScan
 }
 
-// Sagas returns a frame with all that is known of sagas.
+// SagasFrame returns a frame that holds the standby's complete saga state.
 func (s *Standby) SagasFrame() []byte {
 	return append(appendHeader(nil, frameSagas, s.position), s.replay.EncodeSagas()...)
 }
 
-// Unsave makes Save save all shards again. After that, and with Sagas, no frame from before the call is needed.
+// MarkUnsaved makes Save save all shards again. Once that is done and SagasFrame has been written, no frame from before
+// the call is needed.
 func (s *Standby) MarkUnsaved() {
 	s.endSaving()
 	s.replay.MarkUnsaved()
-	for _, d := range s.snapshots { // the order has no effect
+	for _, d := range s.snapshots { // iteration order does not matter
 		d.Unsaved = true
 	}
 }
 
-// Save returns the next frame of the shards that are not on the disk, nil: all are. It must be written behind all frames that were
-// carried out, and before all others.
+// Save returns the next snapshot frame for the shards that are not on disk yet, or nil if all are. The frame must be
+// written after all frames that have been applied so far, and before any others.
 func (s *Standby) Save() (frame []byte, err error) {
 	if s.err != nil {
 		return nil, s.err
@@ -55,7 +57,8 @@ func (s *Standby) Save() (frame []byte, err error) {
 			return
 		}
 		frame = appendHeader(frame, frameSnapshotEnd, uint64(v.shard), v.epoch, uint64(v.data.KS.Now()), s.position)
-		v.scan.Finish(func(ops []byte) { frame = append(frame, ops...) }) // it is exact, as a copy has no sagas that hold keys
+		// Always consistent, because no saga locks keys on a replica.
+		v.scan.Finish(func(ops []byte) { frame = append(frame, ops...) })
 		v.data.Unsaved = false
 	})
 	if !v.data.Unsaved {
@@ -64,9 +67,9 @@ func (s *Standby) Save() (frame []byte, err error) {
 	return frame, s.err
 }
 
-// Unsaved returns how many shards Save has still to save.
+// UnsavedCount returns the number of shards that Save has yet to save.
 func (s *Standby) UnsavedCount() (count int) {
-	for n, epoch := range s.replay.Epochs() { // the order has no effect
+	for n, epoch := range s.replay.Epochs() { // iteration order does not matter
 		if s.replay.Data(n, epoch).Unsaved {
 			count++
 		}
@@ -74,10 +77,10 @@ func (s *Standby) UnsavedCount() (count int) {
 	return count
 }
 
-// beginSaving returns the first frame of a shard that is not on the disk, nil: all are.
+// beginSaving returns the first frame of an unsaved shard, or nil if there is none.
 func (s *Standby) beginSaving() (frame []byte, err error) {
 	s.endSaving()
-	for n, epoch := range s.replay.Epochs() { // any will do
+	for n, epoch := range s.replay.Epochs() { // any unsaved shard will do
 		if d := s.replay.Data(n, epoch); d.Unsaved {
 			s.err = s.replay.DoAndWait(n, func() {
 				d.Finish()
@@ -96,22 +99,23 @@ func (s *Standby) endSaving() {
 	}
 }
 
-// Loader makes a Standby of frames that a disk has.
+// Loader rebuilds a Standby from frames that were saved on disk.
 type Loader struct {
 	s         *Standby
 	until     uint64
-	pastLimit bool // records after until have come
+	pastLimit bool // records beyond until have been seen
 }
 
-// NewLoader returns a Loader that leaves out all that comes after a position of the log; 0: nothing. End must follow.
+// NewLoader returns a Loader that ignores everything after the log position until. Zero means no limit. The caller must
+// call Finish.
 func NewLoader(makers *keyspace.Makers, until uint64) *Loader {
 	return &Loader{s: New(makers, nil), until: cmp.Or(until, math.MaxUint64)}
 }
 
-// Position returns how far the log has come.
+// Position returns the position up to which the log has been applied.
 func (l *Loader) Position() uint64 { return l.s.position }
 
-// Anew forgets what has come so far.
+// Reset discards everything that has been loaded so far.
 func (l *Loader) Reset() {
 	if !l.pastLimit {
 		l.s.Close()
@@ -119,14 +123,14 @@ func (l *Loader) Reset() {
 	}
 }
 
-// Handed notes that the owner has given a shard away, as it is now.
+// MarkHandedOff records that the primary handed off shard n in its current state.
 func (l *Loader) MarkHandedOff(n int) {
 	if !l.pastLimit {
 		l.s.replay.MarkHandedOff(n)
 	}
 }
 
-// Frame carries out a frame. Nobody may use its memory any more.
+// Apply applies a frame and takes ownership of its memory.
 func (l *Loader) Apply(b []byte) error {
 	f, err := parse(b)
 	local := f.kind == frameLocal
@@ -144,12 +148,12 @@ func (l *Loader) Apply(b []byte) error {
 			f.body, f.n[0] = f.body[:uint64(len(f.body))-min(f.n[0]-l.until, uint64(len(f.body)))], l.until
 		}
 	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) && l.s.snapshots[snapshotKey{int(f.n[0]), local}] == nil:
-		return nil // its beginning has gone, so the shard was saved again
+		return nil // the snapshot's start was removed, so the shard was saved again later
 	}
 	return l.s.applyFrame(&f, local)
 }
 
-// End returns the Standby. former is that of New. parted is that of replay.Replay.
+// Finish returns the loaded Standby. The arguments set replay.Replay.PromotedData and replay.Replay.KeepHandedOff.
 func (l *Loader) Finish(promotedData func(n int, epoch uint64) *keyspace.Keyspace, keepHandedOff bool) *Standby {
 	l.s.discardSnapshots()
 	l.s.replay.PromotedData, l.s.replay.KeepHandedOff = promotedData, keepHandedOff

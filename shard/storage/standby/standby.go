@@ -12,54 +12,56 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Standby is the copy. One goroutine at a time may use it.
+// Standby is a replica of another node's shards. It is not safe for concurrent use, except where a field or method says
+// otherwise.
 type Standby struct {
 	makers    *keyspace.Makers
 	replay    *replay.Replay
-	snapshots map[snapshotKey]*replay.Data // that are not exact yet
-	saving    *saveState                   // nil: no shard is being saved
-	position  uint64                       // up to which the log was carried out
+	snapshots map[snapshotKey]*replay.Data // snapshots that are not complete yet
+	saving    *saveState                   // nil unless a shard is being saved
+	position  uint64                       // position up to which the log has been applied
 	err       error
-	// Differs is true once a slot was found to differ from the owner's. Any goroutine may read it.
+	// Diverged becomes true once a slot is found to differ from the primary's. Any goroutine may read it.
 	Diverged atomic.Bool
 }
 
-// source tells of which shard a copy is, and whether the standby has made it itself.
+// snapshotKey identifies a snapshot by its shard and by whether the standby took it locally.
 type snapshotKey struct {
 	shard int
 	local bool
 }
 
-// New returns a Standby without shards. Close or Take must follow. former is that of replay.Replay, nil: nothing is there.
+// New returns a Standby without shards. The caller must call Close or Finish. promotedData sets
+// replay.Replay.PromotedData and may be nil.
 func New(makers *keyspace.Makers, promotedData func(n int, epoch uint64) *keyspace.Keyspace) *Standby {
 	s := &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[snapshotKey]*replay.Data{}}
 	s.replay.PromotedData = promotedData
 	return s
 }
 
-// smallFrame is up to how many bytes the records of a frame are carried out at once.
+// smallFrame is the size in bytes up to which a frame of records is applied inline.
 const smallFrame = 128 << 10
 
-// Now carries out a frame of a few records, which comes from the network and stays the caller's. It returns false, and does
-// nothing, if it is another frame, or earlier ones are still to be carried out.
+// TryApplyInline applies a small frame of records from the network without retaining its memory. It does nothing and
+// returns false if b is any other frame, or if earlier frames are still being applied.
 func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
 	if s.err != nil || len(b) > smallFrame || len(b) == 0 || b[0] != frameRecords {
 		return false, s.err
 	}
 	f, err := parse(b)
-	if err == nil && changelog.ContainsOpened(f.body) { // which may wait for this node's shard
+	if err == nil && changelog.ContainsOpened(f.body) { // opening a shard may block on a shard of this node
 		return false, nil
 	}
 	if err == nil {
 		done, err = s.replay.TryApplyInline(f.body, f.n[0])
-		s.position = f.n[0] // if it is not done, Frame comes next
+		s.position = f.n[0] // if done is false, the caller calls Apply next
 	}
 	s.err = err
 	return done, err
 }
 
-// Frame carries out a frame, which comes from the network. Nobody may use its memory any more. After an error all later calls
-// return it.
+// Apply applies a frame from the network and takes ownership of its memory. After an error, all later calls return the
+// same error.
 func (s *Standby) Apply(b []byte) error {
 	if s.err != nil {
 		return s.err
@@ -101,7 +103,8 @@ func (s *Standby) applyFrame(f *frame, local bool) error {
 	return s.replay.Flush()
 }
 
-// compare compares a slot with the owner's. Its shard may be missing, or be another one by now.
+// checkDigest compares a slot with the primary's digest. It does nothing if the shard is missing or has since been
+// replaced.
 func (s *Standby) checkDigest(n int, f *frame) {
 	d := s.replay.Data(n, f.n[1])
 	if d == nil {
@@ -118,7 +121,7 @@ func (s *Standby) checkDigest(n int, f *frame) {
 	})
 }
 
-// fill carries out operations of a shard's copy.
+// applySnapshot applies the operations in a snapshot frame.
 func (s *Standby) applySnapshot(from snapshotKey, f *frame) error {
 	n, d := from.shard, s.snapshots[from]
 	if d == nil {
@@ -138,7 +141,7 @@ func (s *Standby) applySnapshot(from snapshotKey, f *frame) error {
 	return nil
 }
 
-// discard frees a copy that is not exact.
+// discard frees an incomplete snapshot.
 func (s *Standby) discard(n snapshotKey) {
 	if d := s.snapshots[n]; d != nil {
 		s.replay.Discard(n.shard, d)
@@ -146,24 +149,25 @@ func (s *Standby) discard(n snapshotKey) {
 	}
 }
 
-// abandon gives up all copies that are being made.
+// discardSnapshots abandons all snapshots that are being received or saved.
 func (s *Standby) discardSnapshots() {
 	s.endSaving()
-	for n := range s.snapshots { // the order has no effect
+	for n := range s.snapshots { // iteration order does not matter
 		s.discard(n)
 	}
 }
 
-// Inherit is replay.Inherit.
+// ApplyPromotion calls replay.Replay.ApplyPromotion at the standby's current position.
 func (s *Standby) ApplyPromotion(from *replay.State, failedIncarnation uint64, epochs map[int]uint64) {
 	s.replay.ApplyPromotion(from, failedIncarnation, epochs, s.position)
 	s.err = cmp.Or(s.err, s.replay.Flush())
 }
 
-// Outcomes is replay.Outcomes.
+// Outcomes returns the saga outcomes that the standby remembers; see replay.Replay.Outcomes.
 func (s *Standby) Outcomes() []replay.Outcome { return s.replay.Outcomes() }
 
-// Settled is replay.Settled.
+// ReadableKeyspace returns the keyspace of a shard if it can serve reads now, and nil otherwise; see
+// replay.Replay.ReadableKeyspace.
 func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	if s.err != nil {
 		return nil
@@ -171,16 +175,16 @@ func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	return s.replay.ReadableKeyspace(n, epoch)
 }
 
-// Has returns the epochs of the shards whose copies are exact.
+// Epochs returns the epoch of each shard of which the standby has a consistent copy.
 func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
 
-// Kept tells which data of a shard Take would return.
+// Retained describes the data that Finish would return for shard n.
 func (s *Standby) Retained(n int) topology.StoredShard {
 	info := s.replay.Peek(n)
 	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
 }
 
-// Hand returns the copy of a shard, and goes on without it. KS is nil if it is not there.
+// Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard.
 func (s *Standby) Detach(n int) (replay.Shard, error) {
 	if s.err != nil {
 		return replay.Shard{}, errors.Join(ErrDamaged, s.err)
@@ -189,7 +193,7 @@ func (s *Standby) Detach(n int) (replay.Shard, error) {
 	return s.replay.Detach(n)
 }
 
-// Part is that of replay.Replay.
+// FreeHandedOff frees the data of shards that the primary has handed off; see replay.Replay.FreeHandedOff.
 func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	if s.err == nil {
 		s.replay.FreeHandedOff(currentEpoch)
@@ -197,28 +201,30 @@ func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
 	}
 }
 
-// Collect is replay.Collect.
+// Collect frees part of the memory of deleted values and reports whether more remains; see replay.Replay.Collect.
 func (s *Standby) Collect() (more bool) { return s.err == nil && s.replay.Collect() }
 
-// Used returns how many bytes the copy takes. Any goroutine may ask.
+// Used returns the size of the replica in bytes. It may be called from any goroutine.
 func (s *Standby) Used() int64 { return s.replay.Used() }
 
-// ChargeTo is replay.Replay.ChargeTo. It may be called from any goroutine.
+// ChargeTo moves the replica's memory to other accounts; see replay.Replay.ChargeTo. It may be called from any
+// goroutine.
 func (s *Standby) ChargeTo(accounts replay.Accounts) { s.replay.ChargeTo(accounts) }
 
-// Arriving returns the shards that moves are bringing, and of whose data all was here so far.
+// Arriving returns the shards that are moving to the primary and whose data the standby has received from the start of
+// the move.
 func (s *Standby) Arriving() []int { return s.replay.Arriving() }
 
-// Close frees the copy. It does nothing after Take.
+// Close frees the replica. It does nothing after Finish.
 func (s *Standby) Close() {
 	s.discardSnapshots()
 	s.replay.Close()
 }
 
-// ErrDamaged means that a frame could not be carried out, so the copy is not the other node's data.
-var ErrDamaged = errors.New("the copy of another node's shards is damaged")
+// ErrDamaged means that a frame could not be applied, so the replica no longer matches the primary's data.
+var ErrDamaged = errors.New("replica data is damaged")
 
-// Take ends the copy, and returns what it has come to once all frames were carried out.
+// Finish stops the standby and returns its state once all frames have been applied.
 func (s *Standby) Finish() (*replay.State, error) {
 	if s.err != nil {
 		s.Close()

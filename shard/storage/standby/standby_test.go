@@ -20,7 +20,7 @@ import (
 // More: go test ./shard/storage/standby -seeds 1000
 var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
 
-// link carries frames to a standby at once.
+// directLink delivers frames to a standby synchronously.
 type directLink struct {
 	t  *testing.T
 	to *standby.Standby
@@ -39,7 +39,7 @@ func (l *directLink) Enqueue(frame []byte) {
 	}
 }
 
-// move makes a shard go to another node and come back, while others work.
+// move moves a shard to another node and back, while the other shards keep changing.
 func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	t.Helper()
 	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
@@ -70,8 +70,8 @@ func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	}
 }
 
-// TestStandby: a copy that began at any time is equal to its node at any later time, with what sagas have prepared
-// apart, also after shards have moved.
+// TestStandby verifies that a replica that was started at any point equals its primary at any later point, with
+// prepared sagas kept separate, even after shards have moved.
 func TestStandby(t *testing.T) {
 	for seed := range *seeds {
 		r := rand.New(rand.NewPCG(seed, 7))
@@ -84,7 +84,8 @@ func TestStandby(t *testing.T) {
 			log.Flush()
 		}
 		work(2000)
-		n.DecideAll(true) // what was prepared before would have to end first, as nothing here ends it while Fill waits
+		// FullSync waits for sagas that were prepared earlier, and nothing would decide them while it does.
+		n.DecideAll(true)
 		s := standby.New(shard.Makers(), nil)
 		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
@@ -118,14 +119,14 @@ func TestStandby(t *testing.T) {
 		reader.Close()
 		all, err := s.Finish()
 		if err != nil || s.Diverged.Load() {
-			t.Fatalf("seed %d: %v, differs: %v", seed, err, s.Diverged.Load())
+			t.Fatalf("seed %d: error %v, diverged = %v", seed, err, s.Diverged.Load())
 		}
 		var prepared []changelog.Saga
 		for _, p := range all.Prepared {
 			prepared = append(prepared, p.Saga)
 		}
 		if want := n.Prepared(); !slices.Equal(prepared, want) {
-			t.Errorf("seed %d: prepared are %v, not %v", seed, prepared, want)
+			t.Errorf("seed %d: prepared sagas = %v, want %v", seed, prepared, want)
 		}
 		n.DecideAll(false)
 		for i, c := range n.Clients {
@@ -137,7 +138,8 @@ func TestStandby(t *testing.T) {
 	}
 }
 
-// TestDigest: each change of a value changes its slot's digest, and one that is undone does not.
+// TestDigest verifies that every change to a value changes its slot's digest, and that a command that changes nothing
+// does not.
 func TestDigest(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Config.HashMaxEntries, h.Config.SetMaxIntset, h.Config.ZSetMaxEntries, h.Config.ListMaxSize = 2, 2, 2, 9
@@ -150,7 +152,7 @@ func TestDigest(t *testing.T) {
 	} {
 		h.Do(line)
 		if before, known := seen[digest()]; known != (line == "SELECT 1") {
-			t.Errorf("after %s the digest is that after %s", line, before)
+			t.Errorf("the digest after %s equals the digest after %s", line, before)
 		}
 		seen[digest()] = line
 	}

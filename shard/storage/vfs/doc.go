@@ -1,3 +1,3 @@
-// Package disk is a directory of files, of the operating system or in memory. The one in memory can lose what was not
-// synced, as a machine does that loses its power.
+// Package vfs abstracts a directory of files. OS is backed by the operating system, and Memory keeps its files in
+// memory and can simulate the loss of unsynced data in a power failure.
 package vfs

@@ -8,50 +8,51 @@ import (
 	"path/filepath"
 )
 
-// FS is a directory. Changes of a file or the directory are durable after its sync, and maybe earlier.
+// FS is a directory. A change to a file or to the directory is guaranteed to be durable only after the corresponding
+// sync, but may become durable earlier.
 type FS interface {
-	// Create makes an empty file for writing. It replaces an existing one.
+	// Create creates an empty file for writing, replacing any existing one.
 	Create(name string) (File, error)
-	// Append opens a file for writing at its end.
+	// Append opens a file for appending.
 	Append(name string) (File, error)
 	// Open opens a file for reading.
 	Open(name string) (io.ReadCloser, error)
 	ReadFile(name string) ([]byte, error)
-	// List names all files, in order.
+	// List returns the names of all files, sorted.
 	List() ([]string, error)
 	Rename(from, to string) error
 	Remove(name string) error
-	// Truncate cuts a file, durably.
+	// Truncate shortens a file to size bytes and makes the change durable.
 	Truncate(name string, size int64) error
 	// SyncDir makes creations, renames and removals durable.
 	SyncDir() error
 }
 
-// File is written from its beginning to its end.
+// File is a file that is written sequentially.
 type File interface {
 	io.Writer
 	Sync() error
 	Close() error
-	// Reserve makes the disk keep so many bytes from the file's end on, so that writes of them do not fail for want of
-	// room. It does nothing where the system cannot do that.
+	// Reserve preallocates the given number of bytes beyond the end of the file, so that writing them cannot fail for
+	// lack of space. It does nothing on systems that do not support preallocation.
 	Reserve(bytes int64) error
 }
 
-// file is a File of the operating system.
+// file implements File with an operating system file.
 type file struct{ *os.File }
 
-// OS is a directory of the operating system. One process at a time can have it.
+// OS is an FS backed by an operating system directory. Only one process at a time can have it open.
 type OS struct {
 	dir  string
 	lock *os.File
 }
 
-// ErrInUse means that another process has the directory.
-var ErrInUse = errors.New("disk: the directory is in use by another process")
+// ErrInUse means that another process has locked the directory.
+var ErrInUse = errors.New("the directory is in use by another process")
 
 const lockName = "LOCK"
 
-// OpenOS locks the directory, which it creates if there is none.
+// OpenOS locks and opens dir, creating it if necessary. It returns ErrInUse if another process holds the lock.
 func OpenOS(dir string) (*OS, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -64,8 +65,8 @@ func OpenOS(dir string) (*OS, error) {
 		_ = f.Close()
 		return nil, fmt.Errorf("%w: %s", err, dir)
 	}
-	// The directory's own name must be durable too; a parent that may not be read
-	// is not ours to have made it in.
+	// The directory's entry in its parent must be durable too. A permission error is ignored, because this process
+	// cannot have created the directory in a parent that it may not read.
 	if err := syncDir(filepath.Dir(filepath.Clean(dir))); err != nil && !errors.Is(err, os.ErrPermission) {
 		_ = f.Close()
 		return nil, err
@@ -78,12 +79,12 @@ func (d *OS) Close() error { return d.lock.Close() }
 
 func (d *OS) path(name string) string { return filepath.Join(d.dir, name) }
 
-// Create is FS's.
+// Create implements FS.
 func (d *OS) Create(name string) (File, error) {
 	return openFile(d.path(name), os.O_CREATE|os.O_TRUNC)
 }
 
-// Append is FS's.
+// Append implements FS.
 func (d *OS) Append(name string) (File, error) {
 	return openFile(d.path(name), os.O_APPEND)
 }
@@ -96,13 +97,13 @@ func openFile(path string, flags int) (File, error) {
 	return file{f}, nil
 }
 
-// Open is FS's.
+// Open implements FS.
 func (d *OS) Open(name string) (io.ReadCloser, error) { return os.Open(d.path(name)) }
 
-// ReadFile is FS's.
+// ReadFile implements FS.
 func (d *OS) ReadFile(name string) ([]byte, error) { return os.ReadFile(d.path(name)) }
 
-// List is FS's.
+// List implements FS.
 func (d *OS) List() ([]string, error) {
 	entries, err := os.ReadDir(d.dir)
 	var names []string
@@ -114,13 +115,13 @@ func (d *OS) List() ([]string, error) {
 	return names, err
 }
 
-// Rename is FS's.
+// Rename implements FS.
 func (d *OS) Rename(from, to string) error { return os.Rename(d.path(from), d.path(to)) }
 
-// Remove is FS's.
+// Remove implements FS.
 func (d *OS) Remove(name string) error { return os.Remove(d.path(name)) }
 
-// Truncate is FS's.
+// Truncate implements FS.
 func (d *OS) Truncate(name string, size int64) error {
 	f, err := os.OpenFile(d.path(name), os.O_WRONLY, 0)
 	if err != nil {
@@ -133,7 +134,7 @@ func (d *OS) Truncate(name string, size int64) error {
 	return f.Sync()
 }
 
-// SyncDir is FS's.
+// SyncDir implements FS.
 func (d *OS) SyncDir() error { return syncDir(d.dir) }
 
 func syncDir(dir string) error {

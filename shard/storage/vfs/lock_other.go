@@ -4,5 +4,5 @@ package vfs
 
 import "os"
 
-// Lock does nothing where locks do not end with their process.
+// Lock does nothing on this platform, which lacks file locks that are released when their process exits.
 func Lock(*os.File) error { return nil }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Lock locks f for this process; the lock ends with it, however it ends.
+// Lock locks f exclusively, or returns ErrInUse. The lock is released when the process exits, even if it crashes.
 func Lock(f *os.File) error {
 	err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

@@ -9,8 +9,7 @@ import (
 	"sync"
 )
 
-// Memory is an FS in memory, for nodes without a directory, tests and simulations.
-// Its methods may be called from any goroutine.
+// Memory is an in-memory FS for tests, simulations and nodes without a data directory. It is safe for concurrent use.
 type Memory struct {
 	mu          sync.Mutex
 	files       map[string]*memFile
@@ -18,26 +17,26 @@ type Memory struct {
 	unsyncedOps []func(map[string]*memFile)
 	syncs       int
 
-	failMu sync.Mutex // guards Fail, see SetFail
+	failMu sync.Mutex // guards Fail; see SetFail
 
-	// Fail, if set before use, is asked before each change and sync ("write",
-	// "sync", "create", …); its error is the answer, and a write that fails has
-	// written half.
+	// Fail, if not nil, injects errors. It is called before each change or sync with the name of the operation
+	// ("write", "sync", "create" and so on), and the operation returns its error. A failed write still writes half of
+	// its data. Set Fail before first use, or call SetFail.
 	Fail func(op, name string) error
 }
 
-// memFile is a file; its first synced bytes survive a crash.
+// memFile is a file in a Memory. Its first synced bytes survive a power loss.
 type memFile struct {
 	data   []byte
 	synced int
 }
 
-// NewMemory returns an empty one.
+// NewMemory returns an empty Memory.
 func NewMemory() *Memory {
 	return &Memory{files: map[string]*memFile{}, syncedFiles: map[string]*memFile{}}
 }
 
-// Syncs returns how many times a file was synced.
+// Syncs returns the number of file syncs so far.
 func (m *Memory) Syncs() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,14 +53,14 @@ func (m *Memory) injectedError(op, name string) error {
 	return fail(op, name)
 }
 
-// SetFail sets Fail during use.
+// SetFail sets Fail while m may be in use.
 func (m *Memory) SetFail(f func(op, name string) error) {
 	m.failMu.Lock()
 	defer m.failMu.Unlock()
 	m.Fail = f
 }
 
-// change does what op does to the directory, now, and durably with the next sync.
+// change applies a directory operation immediately. It becomes durable with the next SyncDir.
 func (m *Memory) change(op, name string, do func(map[string]*memFile)) error {
 	if err := m.injectedError(op, name); err != nil {
 		return err
@@ -71,7 +70,7 @@ func (m *Memory) change(op, name string, do func(map[string]*memFile)) error {
 	return nil
 }
 
-// Create is FS's.
+// Create implements FS.
 func (m *Memory) Create(name string) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,7 +87,7 @@ func (m *Memory) find(op, name string) (*memFile, error) {
 	return f, nil
 }
 
-// Append is FS's.
+// Append implements FS.
 func (m *Memory) Append(name string) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -96,7 +95,7 @@ func (m *Memory) Append(name string) (File, error) {
 	return &memHandle{m, f, name}, err
 }
 
-// ReadFile is FS's.
+// ReadFile implements FS.
 func (m *Memory) ReadFile(name string) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -107,20 +106,20 @@ func (m *Memory) ReadFile(name string) ([]byte, error) {
 	return slices.Clone(f.data), nil
 }
 
-// Open is FS's.
+// Open implements FS.
 func (m *Memory) Open(name string) (io.ReadCloser, error) {
 	b, err := m.ReadFile(name)
 	return io.NopCloser(bytes.NewReader(b)), err
 }
 
-// List is FS's.
+// List implements FS.
 func (m *Memory) List() ([]string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Sorted(maps.Keys(m.files)), nil
 }
 
-// Rename is FS's.
+// Rename implements FS.
 func (m *Memory) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,7 +133,7 @@ func (m *Memory) Rename(from, to string) error {
 	})
 }
 
-// Remove is FS's.
+// Remove implements FS.
 func (m *Memory) Remove(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -144,7 +143,7 @@ func (m *Memory) Remove(name string) error {
 	return m.change("remove", name, func(dir map[string]*memFile) { delete(dir, name) })
 }
 
-// Truncate is FS's.
+// Truncate implements FS.
 func (m *Memory) Truncate(name string, size int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -159,7 +158,7 @@ func (m *Memory) Truncate(name string, size int64) error {
 	return err
 }
 
-// SyncDir is FS's.
+// SyncDir implements FS.
 func (m *Memory) SyncDir() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +169,7 @@ func (m *Memory) SyncDir() error {
 	return nil
 }
 
-// Write puts bytes in place of a file's, durably: for tests that damage it.
+// SetFile durably replaces the contents of a file. Tests use it to simulate corruption.
 func (m *Memory) SetFile(name string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -178,8 +177,8 @@ func (m *Memory) SetFile(name string, data []byte) {
 	m.files[name], m.syncedFiles[name] = f, f
 }
 
-// Copy returns what is found after the process has ended in any way: all that was written. The old Memory is not
-// changed.
+// AfterProcessExit returns the state that a restarted process would find after an exit or crash: everything that was
+// written, whether synced or not. It does not modify m.
 func (m *Memory) AfterProcessExit() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -191,10 +190,9 @@ func (m *Memory) AfterProcessExit() *Memory {
 	return after
 }
 
-// Crash returns what is found after a loss of power: everything that was synced
-// and, as the seed has it, some of the rest: the first of the changes of the
-// directory, and of each file's end a part, torn at any byte, in which a whole
-// sector may not have been written. The old Memory is not changed.
+// AfterPowerLoss returns a state that could remain after a power loss. It contains everything that was synced, plus a
+// part of the rest chosen by seed: a prefix of the directory operations, and a prefix of each file's unsynced data,
+// which may end at any byte and may lack a whole sector. It does not modify m.
 func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -217,7 +215,7 @@ func (m *Memory) AfterPowerLoss(seed uint64) *Memory {
 	return after
 }
 
-// hole zeroes one sector of data's part from synced on.
+// zeroSector zeroes a random sector in data[synced:].
 func zeroSector(data []byte, synced int, rnd *random) {
 	const sector = 512
 	first := (synced + sector - 1) / sector
@@ -227,7 +225,7 @@ func zeroSector(data []byte, synced int, rnd *random) {
 	}
 }
 
-// random is SplitMix64.
+// random is a SplitMix64 generator.
 type random uint64
 
 func (r *random) intn(n int) int {
@@ -256,7 +254,7 @@ func (h *memHandle) Write(p []byte) (int, error) {
 }
 
 func (h *memHandle) Sync() error {
-	// Fail may wait here, and others must go on.
+	// Fail may block here, so it is called without holding the mutex.
 	if err := h.m.injectedError("sync", h.name); err != nil {
 		return err
 	}
@@ -269,5 +267,5 @@ func (h *memHandle) Sync() error {
 
 func (h *memHandle) Close() error { return nil }
 
-// Reserve is File's.
+// Reserve implements File.
 func (h *memHandle) Reserve(int64) error { return h.m.injectedError("reserve", h.name) }

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reserve is File's.
+// Reserve implements File.
 func (f file) Reserve(bytes int64) error {
 	at, err := f.Seek(0, 2)
 	if err != nil {

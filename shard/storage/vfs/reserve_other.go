@@ -2,5 +2,5 @@
 
 package vfs
 
-// Reserve is File's.
+// Reserve implements File.
 func (file) Reserve(int64) error { return nil }
