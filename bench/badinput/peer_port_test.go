@@ -227,10 +227,10 @@ func (s *peerTarget) checkCluster(t *testing.T) {
 // TestPeerPortAttacks attacks the port used for peer connections.
 func TestPeerPortAttacks(t *testing.T) {
 	s := startPeerTarget(t)
-	t.Run("strangers", s.testBadHandshakes)
+	t.Run("bad handshakes", s.testBadHandshakes)
 	t.Run("wrong epochs", s.testWrongEpochs)
-	t.Run("intruders", s.testMalformedFrames)
-	t.Run("announcements", s.testOversizedLengths)
+	t.Run("malformed frames", s.testMalformedFrames)
+	t.Run("oversized lengths", s.testOversizedLengths)
 	t.Run("log", s.testLogRateLimit)
 }
 

@@ -88,7 +88,7 @@ func TestDifferencesAreDetected(t *testing.T) {
 		"a set":           {"SMEMBERS", "~2\r\n$1\r\na\r\n$1\r\nb\r\n", 1},
 		"missing element": {"SMEMBERS", "*1\r\n$1\r\na\r\n", 1},
 		"unread reply":    {"SMEMBERS", good["SMEMBERS"] + "+OK\r\n", 1},
-		"rubbish":         {"GET", "?\r\n", 1},
+		"garbage":         {"GET", "?\r\n", 1},
 	} {
 		replies := map[string]string{}
 		for k, v := range good {

@@ -215,7 +215,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 		t.Fatalf("%d keys, %v", before, err)
 	}
 	err = Run(context.Background(), c, &bytes.Buffer{}, &bytes.Buffer{})
-	if err == nil || !strings.Contains(err.Error(), "give --flush") {
+	if err == nil || !strings.Contains(err.Error(), "pass --flush") {
 		t.Fatalf("%v", err)
 	}
 	if after, err := server.Keys(); err != nil || after != before {

@@ -134,7 +134,7 @@ func TestClusterStopsSequentially(t *testing.T) {
 	written.stop()
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGTERM)
-		c.await(n.name+" ends", func() string {
+		c.await(n.name+" to exit", func() string {
 			if !n.exited() {
 				return n.stdout.String()
 			}

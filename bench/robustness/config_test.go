@@ -196,7 +196,7 @@ func TestServiceSettings(t *testing.T) {
 	output := p.stdout.String() + p.stderr.String()
 	for line := range strings.Lines(output) {
 		if !json.Valid([]byte(line)) {
-			t.Errorf("no JSON: %s", line)
+			t.Errorf("invalid JSON: %s", line)
 		}
 	}
 	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") || !strings.Contains(output, "a.conf:4: hz has no effect") {

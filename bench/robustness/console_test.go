@@ -212,7 +212,7 @@ const manyNodesScript = `(async () => {
 	view.value = { ...view.value, nodes, shards: shards() }
 	await drawn()
 	const times = []
-	let names = 0 // counted at once, as the node's own view comes back each second
+	let names = 0 // counted immediately, because the node restores the real view every second
 	for (let i = 0; i < 20; i++) {
 		const next = { ...view.value, nodes, shards: shards() }, began = performance.now()
 		view.value = next

@@ -203,7 +203,7 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 
 func (n *node) awaitStart() {
 	n.c.t.Helper()
-	n.c.await(n.name+" serves", func() string {
+	n.c.await(n.name+" to serve", func() string {
 		if n.exited() {
 			n.c.t.Fatalf("%s exited:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 		}

@@ -73,7 +73,7 @@ func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	host, port, _ := net.SplitHostPort(source)
 	startSentinel(t, replica, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
 	awaitReply(t, source, "-pubsub", "CLIENT", "LIST")
-	troupeImport(t, node, 1, "names "+replica, "switch")
+	troupeImport(t, node, 1, "reports "+replica, "switch")
 	must(t, source, "SET", "open", "1")
 	expectReply(t, node, "READONLY", "SET", "k", "1")
 }

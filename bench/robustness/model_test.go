@@ -460,7 +460,7 @@ func TestModelRejectsIllegalHistories(t *testing.T) {
 		{"EXEC aborted by a touched key", []event{
 			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Ok},
-		{"EXEC aborted for nothing", []event{
+		{"EXEC aborted without a conflict", []event{
 			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(1, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Illegal},
 	} {

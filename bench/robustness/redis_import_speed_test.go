@@ -42,7 +42,7 @@ func TestImportSpeed(t *testing.T) {
 	replica := startRedis(t)
 	measure("redis-server sync", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
 	replica.Kill()
-	measure("Troupe import", addrs, func() { troupeImport(t, addrs[0], 0, "follows", "redis://"+source) })
+	measure("Troupe import", addrs, func() { troupeImport(t, addrs[0], 0, "replicates every change", "redis://"+source) })
 	measure("import check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
 	t.Log(troupeImport(t, addrs[0], 0, "Switched", "switch"))
 	n := <-written

@@ -129,7 +129,7 @@ func (n *node) truncateUnsyncedLog() {
 
 // awaitRecoveryPoint waits until the cluster has a recovery point.
 func (c *cluster) awaitRecoveryPoint() {
-	c.await("a mark", func() string {
+	c.await("a recovery point", func() string {
 		if infoField(c.t, c.nodes[0].addr(), "troupe_has_recovery_point") != "1" {
 			return "none"
 		}

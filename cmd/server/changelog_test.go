@@ -93,12 +93,12 @@ func TestOutputGate(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					const tries = 10 // on a busy shard, a reply may be held unnecessarily
 					for try := 1; ; try++ {
-						got := observeGated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
-						if strings.HasSuffix(got, nodeKeyCount(c.want)) {
+						got := observeGated(t, nodes, node, expandKeys(c.change), expandKeys(c.look), c.waits, expandKeys(c.want))
+						if strings.HasSuffix(got, expandKeys(c.want)) {
 							return
 						}
 						if c.waits || try == tries {
-							t.Fatalf("got %q, want %q", got, nodeKeyCount(c.want))
+							t.Fatalf("got %q, want %q", got, expandKeys(c.want))
 						}
 					}
 				})
@@ -108,7 +108,7 @@ func TestOutputGate(t *testing.T) {
 }
 
 // expandKeys replaces the placeholders other and far with keys on the intended nodes.
-func nodeKeyCount(commands string) string {
+func expandKeys(commands string) string {
 	return strings.NewReplacer("other", "{k}2", "far", "{a}1").Replace(commands)
 }
 

@@ -18,7 +18,7 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 	for i := range configs {
 		configs[i].Console = server.ConsoleConfig{Port: ports[i], Explicit: true}
 	}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}

@@ -30,7 +30,7 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	for i := range configs {
 		configs[i].Cluster.ReplicationFactor = 2
 	}
-	_, clients := maxIdleChunks(t, configs)
+	_, clients := joinAll(t, configs)
 	const much = 1 << 20
 	for batch := range 60 { // far more keys per shard than applying one record frees
 		args := []any{"MSET"}

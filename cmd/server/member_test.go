@@ -34,7 +34,7 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 // startCluster starts n nodes that bootstrap one cluster.
 func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
-	nodes, clients = maxIdleChunks(t, bootstrapConfigs(t, n))
+	nodes, clients = joinAll(t, bootstrapConfigs(t, n))
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}
@@ -42,7 +42,7 @@ func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redi
 }
 
 // joinAll starts nodes concurrently. The caller must stop them.
-func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gateway, clients []*redis.Client) {
+func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
 	n := len(configs)
 	nodes, clients = make([]*server.Gateway, n), make([]*redis.Client, n)

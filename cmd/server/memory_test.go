@@ -157,7 +157,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		configs[i].Cluster.Expect, configs[i].Cluster.ReplicationFactor = 3, 2
 	}
 	configs[3].Cluster.Expect = 0
-	nodes, clients := maxIdleChunks(t, configs[:3])
+	nodes, clients := joinAll(t, configs[:3])
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}
@@ -197,7 +197,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	check("initially", 200)
 	read() // INFO does not see these before the shards move.
 
-	fourth, _ := maxIdleChunks(t, configs[3:])
+	fourth, _ := joinAll(t, configs[3:])
 	awaitBalanced(t, nodes[0], 4)
 	check("after the join", 400)
 	read()

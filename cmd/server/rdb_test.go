@@ -210,7 +210,7 @@ func TestLastNodeSaves(t *testing.T) {
 		for i := range configs {
 			configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add
 		}
-		return maxIdleChunks(t, configs)
+		return joinAll(t, configs)
 	}
 	nodes, clients := begin()
 	const keys = 300
@@ -262,7 +262,7 @@ func savedKeys(t *testing.T, dir string) map[string]string {
 func TestClusterSave(t *testing.T) {
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	for _, g := range nodes {
 		defer g.Stop()
 	}
@@ -377,7 +377,7 @@ func TestSavePoints(t *testing.T) {
 func TestShutdownSave(t *testing.T) {
 	configs, dir := bootstrapConfigs(t, 2), t.TempDir()
 	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	defer nodes[1].Stop()
 	for i := range 50 {
 		clients[1].Set(t.Context(), fmt.Sprint("k", i), i, 0)
@@ -402,7 +402,7 @@ func TestFileWithLostShardsIsPreserved(t *testing.T) {
 		configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add
 		configs[i].Cluster.ReplicationFactor = 1
 	}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	for i := range 100 {
 		if err := clients[0].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {
 			t.Fatal(err)

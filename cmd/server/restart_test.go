@@ -50,7 +50,7 @@ func startInOrder(t *testing.T, log *messageLog, dirs ...string) (clients []*red
 		if cfg.Cluster.Expect = 0; i == 0 {
 			cfg.Cluster.Expect = 1
 		}
-		g, c := maxIdleChunks(t, []server.Config{cfg})
+		g, c := joinAll(t, []server.Config{cfg})
 		nodes, clients = append(nodes, g...), append(clients, c...)
 	}
 	return clients, func() {
@@ -139,12 +139,12 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, server.DumpConfig{Dir: dir, Name: "dump.rdb", NoLog: true}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
 	mustDo(t, clients[0], "SAVE")
 	nodes[0].Stop()
 	// It does not load the file, so the same cluster continues without its keys.
-	nodes, clients = maxIdleChunks(t, configs)
+	nodes, clients = joinAll(t, configs)
 	defer nodes[0].Stop()
 	mustDo(t, clients[0], "SAVE")
 	if savedKeys(t, dir)["k"] != "v" {
@@ -213,7 +213,7 @@ func TestShutdownSaveNowSaves(t *testing.T) {
 	dir := t.TempDir()
 	configs := bootstrapConfigs(t, 2)
 	configs[0].Dump = rdbConfig(dir, &messageLog{}).Dump
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
 	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE", "NOW")
@@ -228,7 +228,7 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, rdbConfig(dir, &messageLog{}).Dump
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	mustDo(t, clients[0], "SAVE")
 	mustDo(t, clients[0], "SET", "k", "v")
 	stopGracefully(nodes[0])
@@ -250,14 +250,14 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	t.Parallel()
 	configs := bootstrapConfigs(t, 1)
 	configs[0].Cluster.Dir = t.TempDir()
-	nodes, _ := maxIdleChunks(t, configs)
+	nodes, _ := joinAll(t, configs)
 	log := nodes[0].Node.Env.Log
 	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These records simulate transactions that ended long ago.
 		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}
 	eventually(t, "the record that expires the outcomes", func() bool { return server.HasExpiredOutcomes(nodes[0]) })
 	nodes[0].Stop()
-	nodes, _ = maxIdleChunks(t, configs)
+	nodes, _ = joinAll(t, configs)
 	defer nodes[0].Stop()
 	if n := server.RememberedOutcomes(nodes[0]); n > 0 {
 		t.Errorf("the node remembers %d transactions", n)

@@ -26,8 +26,8 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 		for i := range clients {
 			clients[i] = clients[i].WithTimeout(time.Minute)
 		}
-		addReport(t, clients[0], c.add, "a", 0, c.all/2)
-		addReport(t, clients[0], c.add, "b", c.all/2, c.all/2)
+		fillCollection(t, clients[0], c.add, "a", 0, c.all/2)
+		fillCollection(t, clients[0], c.add, "b", c.all/2, c.all/2)
 		for _, store := range c.stores {
 			t.Run(store[0].(string), func(t *testing.T) { runAlongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
 		}
@@ -81,7 +81,7 @@ func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want 
 }
 
 // fillCollection creates a collection of n consecutive numbers, starting at first.
-func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
+func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int) {
 	const together = 10_000
 	for ; n > 0; n, first = n-together, first+together {
 		args := []any{add, key}

@@ -132,7 +132,7 @@ func TestEverySnapshotIsOnePointInTime(t *testing.T) {
 		t.Run(fmt.Sprint(size, "nodes"), func(t *testing.T) {
 			configs, dir := bootstrapConfigs(t, size), t.TempDir()
 			configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
-			nodes, clients := maxIdleChunks(t, configs)
+			nodes, clients := joinAll(t, configs)
 			for _, g := range nodes {
 				defer g.Stop()
 			}

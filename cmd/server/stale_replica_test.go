@@ -61,7 +61,7 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 		cfg.Cluster.Join, cfg.Cluster.GossipPort, cfg.Cluster.ActorPort = join, ports[i], ports[n+i]
 		cfg.Cluster.ReplicationFactor = replicationFactor
 	}
-	c.nodes, c.clients = maxIdleChunks(t, c.configs)
+	c.nodes, c.clients = joinAll(t, c.configs)
 	for _, g := range c.nodes {
 		c.stops = append(c.stops, sync.OnceFunc(g.Stop))
 		t.Cleanup(c.stops[len(c.stops)-1])
@@ -171,7 +171,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			resume()
 
 			if how == "restart" {
-				restarted, _ := maxIdleChunks(t, c.configs[primary:primary+1])
+				restarted, _ := joinAll(t, c.configs[primary:primary+1])
 				t.Cleanup(restarted[0].Stop)
 			} else {
 				c.removeNode(replica, primary)

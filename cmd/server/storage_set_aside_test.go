@@ -34,7 +34,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	const reserved, keepSize = 16 << 20, 1
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
 	nodes[0].Stop()
 	// A process that is killed leaves its reservation behind.
@@ -46,7 +46,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	if err := syscall.Fallocate(int(segment.Fd()), keepSize, 0, reserved); err != nil {
 		t.Skip("this file system cannot reserve space:", err)
 	}
-	nodes, clients = maxIdleChunks(t, configs)
+	nodes, clients = joinAll(t, configs)
 	mustDo(t, clients[0], "GET", "k")
 	nodes[0].Stop()
 	if n := allocated(filepath.Join(dir, "data")); n > reserved/2 {
@@ -60,7 +60,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	for i := range configs {
 		configs[i].Cluster.Dir = t.TempDir()
 	}
-	nodes, clients := maxIdleChunks(t, configs)
+	nodes, clients := joinAll(t, configs)
 	defer nodes[0].Stop()
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
@@ -80,7 +80,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	})
 	var output messageLog
 	configs[2].Progress = output.add
-	nodes, _ = maxIdleChunks(t, configs[2:])
+	nodes, _ = joinAll(t, configs[2:])
 	defer nodes[0].Stop()
 	eventually(t, "the old data to be removed", func() bool {
 		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*"))
@@ -102,7 +102,7 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nodes, _ := maxIdleChunks(t, configs)
+	nodes, _ := joinAll(t, configs)
 	eventually(t, "the oldest directories to be removed", func() bool {
 		_, err := os.Stat(aside(1))
 		return err != nil

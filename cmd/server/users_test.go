@@ -79,7 +79,7 @@ func TestClusterWideUsers(t *testing.T) {
 		configs[i].Cluster.Expect = 2
 		configs[i].Users.File = aclFile(t, "user default off\nuser admin on >a ~* &* +@all\nuser old on >o +@all\n")
 	}
-	nodes, _ := maxIdleChunks(t, configs[:2])
+	nodes, _ := joinAll(t, configs[:2])
 	t.Cleanup(nodes[0].Stop)
 	t.Cleanup(nodes[1].Stop)
 	admin := dialAs(t, nodes[0], "admin", "a")
@@ -87,7 +87,7 @@ func TestClusterWideUsers(t *testing.T) {
 	admin.expect("ACL SETUSER app on >p ~app:* &news +@all", "OK")
 
 	configs[2].Cluster.Expect = 0
-	late, _ := maxIdleChunks(t, configs[2:])
+	late, _ := joinAll(t, configs[2:])
 	t.Cleanup(late[0].Stop)
 	nodes = append(nodes, late[0])
 	first := dialAs(t, late[0]) // this node's aclfile is outdated
@@ -194,7 +194,7 @@ func TestUsersSurviveRestart(t *testing.T) {
 		{[]string{"given on"}, "ACL USERS", "default given"},
 	} {
 		cfg.Users.Lines = run.users
-		nodes, _ := maxIdleChunks(t, []server.Config{cfg})
+		nodes, _ := joinAll(t, []server.Config{cfg})
 		dialAs(t, nodes[0]).expect(run.line, run.want)
 		nodes[0].Stop()
 	}

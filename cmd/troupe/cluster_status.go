@@ -57,7 +57,7 @@ func showCatalog(w io.Writer, st *session.ClusterStatus) {
 	for _, n := range st.Voters {
 		voters = append(voters, nameOf(st, n))
 	}
-	leader := "nobody"
+	leader := "none"
 	if st.Leader != 0 {
 		leader = nameOf(st, st.Leader)
 	}
@@ -81,7 +81,7 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("COPIES AT"))
+	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("REPLICAS"))
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
 		if n.State == topology.Down.String() || n.State == session.Unreachable {
@@ -97,7 +97,7 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 			state += ", witness"
 		}
 		if n.Number == st.Self && len(st.Nodes) > 1 {
-			state += ", answers"
+			state += ", this node"
 		}
 		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, formatCount(n.Keys), replicas(replicaList(st, n)), state)
 	}
@@ -214,7 +214,7 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicas("COPIES AT"))
+	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicas("REPLICAS"))
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
@@ -275,7 +275,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 
 func nameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 	if number == 0 {
-		return "nobody"
+		return "none"
 	}
 	if n := st.Node(number); n != nil {
 		return nodeName(n)

@@ -107,9 +107,9 @@ func TestStatusShowsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"KEYS       COPIES AT           STATE\n", "1 234 567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187 497    -  ",
+		"KEYS       REPLICAS          STATE\n", "1 234 567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187 497    -  ",
 		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster", "up, under-replicated\n",
-		"SLOTS        NODE    COPIES AT           EPOCH",
+		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
@@ -142,7 +142,7 @@ func TestHealthSummary(t *testing.T) {
 		change(st)
 		var out strings.Builder
 		new(statusView).printHealth(&out, st, nil, time.UnixMilli(testTime))
-		if got := out.String(); !strings.HasPrefix(got, want) || allServed(st) != strings.Contains(want, "well") {
+		if got := out.String(); !strings.HasPrefix(got, want) || allServed(st) != strings.Contains(want, "healthy") {
 			t.Errorf("%+v, want %s", got, want)
 		}
 	}

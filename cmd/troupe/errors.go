@@ -69,7 +69,7 @@ func argsError(cmd *cobra.Command, args []string) error {
 	case wants == "":
 		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " accepts only flags"}
 	}
-	return &usageError{cmd, cmd.Name() + ": give " + wants}
+	return &usageError{cmd, cmd.Name() + ": expected " + wants}
 }
 
 // suggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`

@@ -47,7 +47,7 @@ func TestNodeFlags(t *testing.T) {
 		"--bootstrap-expect 3":                                 "--bootstrap-expect requires --join",
 		"--isolated --join 10.0.0.1":                           "--isolated cannot be combined with --join",
 		"--gossip-port 70000":                                  "--gossip-port 70000: must be between 1 and 65535",
-		"--bind 0.0.0.0 --join 10.0.0.1":                       "give --advertise",
+		"--bind 0.0.0.0 --join 10.0.0.1":                       "set --advertise",
 		"--bind 203.0.113.1":                                   "--bind 203.0.113.1: not an address of this machine",
 		"--bind nosuchhost.invalid":                            "--bind nosuchhost.invalid: cannot resolve this host name",
 		"--bind 127.0.0.1,192.0.2.1":                           "--bind 192.0.2.1: not an address of this machine",

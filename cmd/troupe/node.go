@@ -45,7 +45,7 @@ func nodeCommand() *cobra.Command {
 	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` for the web console, /metrics, /health and /ready\nthe default is --port + 2742; 0 disables it")
 	f.StringVar(&n.level, "log-level", "warn", "log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
 	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
-	setSection(f, "Watching", "console-port", "log-level")
+	setSection(f, "Monitoring", "console-port", "log-level")
 	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change to disk; no only saves dump.rdb\nthe default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "fsync `policy` for the log: always, everysec or no (everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
@@ -63,7 +63,7 @@ func nodeCommand() *cobra.Command {
 
 // addServiceFlags adds the flags for running a node as a service or behind NAT.
 func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
-	addSettings(f, n.cfg, "Watching",
+	addSettings(f, n.cfg, "Monitoring",
 		"logfile", "log `file`, instead of standard error\nit is reopened for each line, so logrotate needs no signal",
 		"log-format", "log `format`: text or json (text)",
 		"pidfile", "`file` to write the process ID to",
@@ -237,10 +237,10 @@ func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 		if !consoleAddr.IP.IsUnspecified() {
 			at = consoleAddr.IP.String()
 		}
-		fmt.Fprintf(w, "  Look:     %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
+		fmt.Fprintf(w, "  Console:  %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
 	}
 	if l.Port != 0 {
-		fmt.Fprintf(w, "  Measure:  %s\n", command(withProgramName(target.Troupe("bench --peer"))))
+		fmt.Fprintf(w, "  Bench:    %s\n", command(withProgramName(target.Troupe("bench --peer"))))
 	}
 	if about := g.Membership(); about != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", about)

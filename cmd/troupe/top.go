@@ -57,7 +57,7 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 	showLoad(w, st, nodes)
 	t.showCommands(w, nodes, now)
 	if hot := health.HotKeys(nodes); len(hot) > 0 {
-		fmt.Fprintln(w, "\nHOT KEY\tOF ALL TIME\tA SECOND")
+		fmt.Fprintln(w, "\nHOT KEY\tTIME SHARE\tCALLS/S")
 		for _, k := range hot[:min(len(hot), topRows)] {
 			fmt.Fprintf(w, "%s\t%.0f %%\t%.0f\n", terminal.Quote(k.Name), 100*k.Fraction, k.Calls)
 		}
@@ -113,7 +113,7 @@ func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	slices.SortFunc(list, func(a, b stats.Command) int {
 		return cmp.Or(cmp.Compare(b.Nanos, a.Nanos), cmp.Compare(a.Name, b.Name))
 	})
-	fmt.Fprintln(w, "\nCOMMAND\tA SECOND\tEACH")
+	fmt.Fprintln(w, "\nCOMMAND\tCALLS/S\tMEAN")
 	for _, c := range list[:min(len(list), topRows)] {
 		fmt.Fprintf(w, "%s\t%.0f\t%v\n", strings.ToUpper(c.Name), float64(c.Calls)/seconds, time.Duration(c.Nanos/c.Calls).Round(100*time.Nanosecond))
 	}

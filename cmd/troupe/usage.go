@@ -15,7 +15,7 @@ import (
 // sectionAnnotation holds the help section of a flag. Sections are shown in the order of the sections variable.
 const sectionAnnotation = "troupe_section"
 
-var sections = []string{"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Others"}
+var sections = []string{"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Other"}
 
 // setSection assigns flags to a help section.
 func setSection(f *pflag.FlagSet, name string, flags ...string) {
@@ -98,7 +98,7 @@ func showUsage(cmd *cobra.Command) error {
 		fmt.Fprintf(out, "\n%s\n", title("Commands"))
 		for _, sub := range cmd.Commands() {
 			if sub.IsAvailableCommand() {
-				fmt.Fprintf(out, "  %-12s%s\n", sub.Name(), sub.Short)
+				fmt.Fprintf(out, "  %-11s %s\n", sub.Name(), sub.Short)
 			}
 		}
 	}

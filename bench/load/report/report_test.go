@@ -167,7 +167,7 @@ func TestTableWithoutPeerNamesCPUSource(t *testing.T) {
 	if err := r.WriteTable(&b); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"give --target-pid", "interrupted"} {
+	for _, want := range []string{"set --target-pid", "interrupted"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, b.String())
 		}

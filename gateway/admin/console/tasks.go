@@ -115,7 +115,7 @@ func (c *taskProgress) task(j *stats.Job, now time.Time) task {
 		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(c.total), j.Unit)}
 	if c.left < c.initialLeft && now.After(c.began) {
 		rate := float64(c.initialLeft-c.left) / now.Sub(c.began).Seconds()
-		w.SecondsLeft, w.Progress = float64(c.left)/rate, fmt.Sprintf("%s, %s a second", w.Progress, health.FormatCount(int64(rate)))
+		w.SecondsLeft, w.Progress = float64(c.left)/rate, fmt.Sprintf("%s, %s per second", w.Progress, health.FormatCount(int64(rate)))
 	}
 	return w
 }

@@ -21,7 +21,7 @@ func TestDrainIsOneTask(t *testing.T) {
 		return p.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
 	}
 	look(0, 0)
-	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 || w[0].Progress != "2,000 of 4,000 keys, 200 a second" {
+	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 || w[0].Progress != "2,000 of 4,000 keys, 200 per second" {
 		t.Errorf("at the halfway point: %+v", w)
 	}
 	for second := 15; second < 90; second += 5 {

@@ -200,7 +200,7 @@ func checkDownNodes(c *Cluster) *Finding {
 		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
 			summary = append(summary, DisplayName(n)+" is down.")
 			why = append(why, DisplayName(n)+" has not responded"+forSuffix(c, n)+
-				". Restart it when you can, or remove it from the cluster."+f.suggestRemoval("Forget "+DisplayName(n), n))
+				". Restart it when you can, or remove it from the cluster."+f.suggestRemoval("Remove "+DisplayName(n), n))
 		}
 	}
 	if summary == nil {

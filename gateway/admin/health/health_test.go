@@ -128,7 +128,7 @@ func TestVitals(t *testing.T) {
 		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
 		"b is refusing writes":                          func(n *node) { n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200" },
 		"Writes are refused":                            func(n *node) { n.Vitals.TooFewReplicas = true },
-		"is 85 % full":                                  func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
+		"is 85% full":                                   func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
 		"There are no new alerts":                       func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200" },
 		"takes 300 ms to sync":                          func(n *node) { n.Vitals.SyncMillis = 300 },
 		"could not be saved":                            func(n *node) { n.Vitals.SaveFailed = true },

@@ -15,14 +15,14 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		memory   vitals
 		say, why string
 	}{
-		{100, vitals{MaxMemory: 100, Policy: "noeviction", Container: 200}, "90 %", "it refuses writes"},
-		{100, vitals{MaxMemory: 100, Policy: "volatile-lru"}, "90 %", "evicts keys that have a TTL"},
+		{100, vitals{MaxMemory: 100, Policy: "noeviction", Container: 200}, "90%", "it refuses writes"},
+		{100, vitals{MaxMemory: 100, Policy: "volatile-lru"}, "90%", "evicts keys that have a TTL"},
 		{100, vitals{MaxMemory: 100, Policy: "allkeys-lru", Container: 200}, "The cluster is healthy", ""},
-		{200, vitals{Policy: "allkeys-lru", Container: 200, Resident: 190}, "95 %", "kill it when the container"},
-		{100, vitals{MaxMemory: 500, Policy: "allkeys-lru", Container: 100}, "90 %", "maxmemory is not below"},
-		{0, vitals{Policy: "noeviction", Resident: 850}, "85 %", "kill it when the machine"},
+		{200, vitals{Policy: "allkeys-lru", Container: 200, Resident: 190}, "95%", "kill it when the container"},
+		{100, vitals{MaxMemory: 500, Policy: "allkeys-lru", Container: 100}, "90%", "maxmemory is not below"},
+		{0, vitals{Policy: "noeviction", Resident: 850}, "85%", "kill it when the machine"},
 		{0, vitals{FullestShard: 3, ShardUtilization: 0.74}, "The cluster is healthy", ""},
-		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75 % full", "at most 14 GiB"},
+		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75% full", "at most 14 GiB"},
 		{0, vitals{FullestShard: 3, ShardUtilization: 1}, "Shard 3 on b is full", "refuses writes"},
 	} {
 		n := stats.Node{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}

@@ -31,7 +31,7 @@ func (m *metric) panel(prefix string) panel {
 		p.unit = "decbytes"
 	}
 	if m.kind == counter {
-		p.title, p.query = m.help+", a second", "rate("+p.query+"[])"
+		p.title, p.query = m.help+", per second", "rate("+p.query+"[])"
 	}
 	return p
 }
