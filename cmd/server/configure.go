@@ -21,7 +21,7 @@ import (
 // configure builds the node's runtime settings from cfg and arranges for later changes to reach sessions and shards.
 // The listeners must already be open.
 func (g *Gateway) configure(cfg *Config, loops int) error {
-	g.Server.SetPorts(g.listeners.clientAddr.Port, g.listeners.clusterModeAddr.Port, cfg.ClusterEnabled)
+	g.Server.SetPorts(g.listeners.Addr.Port, g.listeners.ClusterModeAddr.Port, cfg.ClusterEnabled)
 	g.Server.Ports.Secure.TLS, g.Server.Ports.ClusterMode.TLS = g.listeners.TLSPort != 0, g.listeners.ClusterModeTLS
 	g.files = g.planFileBudget(cfg, loops)
 	applier := &settingsApplier{Gateway: g, level: cfg.Level, reservedFiles: g.files.reserved()}
@@ -37,7 +37,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	initial := map[string]string{
 		"bind":                 cfg.Bind,
 		"port":                 strconv.Itoa(g.listeners.Port),
-		"cluster-mode-port":    strconv.Itoa(g.listeners.clusterModeAddr.Port),
+		"cluster-mode-port":    strconv.Itoa(g.listeners.ClusterModeAddr.Port),
 		"tcp-backlog":          strconv.Itoa(listenBacklog()),
 		"io-threads":           strconv.Itoa(loops),
 		"maxclients":           strconv.FormatInt(clients, 10),
@@ -67,8 +67,8 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 		return err
 	}
 	g.Server.Config = store
-	if g.listeners.TLSPort != 0 || g.listeners.ClusterModeTLS {
-		if g.listeners.certs, err = certs.NewSource(applier.tls, g.log); err != nil {
+	if g.listeners.UsesTLS() {
+		if g.certs, err = certs.NewSource(applier.tls, g.log); err != nil {
 			return fmt.Errorf("--%w", err)
 		}
 	}
@@ -100,8 +100,8 @@ func (a *settingsApplier) Apply(s *config.Snapshot) {
 	for _, setting := range s.Ineffective {
 		g.log.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
 	}
-	if a.tls = s.TLS; g.listeners.certs != nil {
-		g.listeners.certs.Set(s.TLS)
+	if a.tls = s.TLS; g.certs != nil {
+		g.certs.Set(s.TLS)
 	}
 	g.rdb.settings.Store(s.Persistence)
 	g.storage.applySettings(&s.Persistence.Log)

@@ -47,7 +47,7 @@ func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 	if cfg.Console.Port != 0 {
 		b.console = int(min(share, maxConsoleConnections))
 	}
-	if g.listeners.TLSPort != 0 || g.listeners.ClusterModeTLS {
+	if g.listeners.UsesTLS() {
 		b.handshakes = int(min(share, eventloop.MaxHandshakes))
 	}
 	return b

@@ -12,7 +12,9 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -33,12 +35,12 @@ import (
 
 // Config is the startup configuration of a node.
 type Config struct {
-	Bind            string // see BindAddresses
+	Bind            string // see gateway.BindAddresses
 	Port            int
 	PortExplicit    bool // Port was set explicitly, so never fall back to another port
 	ClusterModePort int  // port for cluster-mode clients; 0 picks a free port
-	// DerivedPorts lists, by flag name, the ports that are derived from the client port (see DerivedPort) instead of
-	// being taken from this configuration.
+	// DerivedPorts lists, by flag name, the ports that are derived from the client port (see gateway.DerivedPort)
+	// instead of being taken from this configuration.
 	DerivedPorts []string
 	// ClusterEnabled makes Port serve cluster-mode clients. A separate cluster-mode port is then opened only if
 	// ClusterModePort is set.
@@ -139,9 +141,6 @@ func ShardsFor(nodes int) int {
 	return shards
 }
 
-// tickInterval is the period of background work such as expiring keys and freeing memory.
-const tickInterval = 100 * time.Millisecond
-
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
 const ticksPerSecond = 10
 
@@ -158,7 +157,8 @@ type Gateway struct {
 	member    *member // nil if the node is not in a cluster
 	rdb       *rdbManager
 	snapshots *snapshot.Service
-	listeners listeners
+	listeners *gateway.Listeners
+	certs     *certs.Source // nil if no client port uses TLS
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console
 	ticks     tickState
@@ -168,10 +168,12 @@ type Gateway struct {
 	storage   storage
 }
 
-// tickState controls the ticker goroutine and holds the memory state that ticks report to other nodes.
+// tickState controls the periodic work and holds the memory state that ticks report to other nodes.
 type tickState struct {
-	stop, done chan struct{}
-	memory     memoryReporter
+	actor  *gateway.Maintenance
+	stop   chan struct{} // stops the watchdog
+	fenced int           // ticks since the lease expired; 0 while the node holds its lease
+	memory memoryReporter
 }
 
 // Start starts a node. The node is serving clients when Start returns.
@@ -180,7 +182,7 @@ func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg
 // Join is like Start, but ctx can cancel the wait for other nodes. If cfg.Cluster is set, the node is a cluster member
 // when Join returns successfully.
 func Join(ctx context.Context, cfg Config) (*Gateway, error) {
-	g := &Gateway{ticks: tickState{stop: make(chan struct{}), done: make(chan struct{})}}
+	g := &Gateway{ticks: tickState{stop: make(chan struct{})}}
 	if cfg.Logger != nil {
 		g.logLines = stats.NewLogBuffer(cfg.Logger.Handler())
 		cfg.Logger = slog.New(suggest.LogHandler(g.logLines, g.Target))
@@ -191,8 +193,8 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 	}
 	g.shutdown = &shutdown{g: g, notifier: cfg.Notify, done: make(chan struct{})}
 	g.rdb = newRDBManager(g, cfg)
-	if err := g.listeners.listen(&cfg); err != nil {
-		g.listeners.close()
+	var err error
+	if g.listeners, err = listen(&cfg); err != nil {
 		return nil, err
 	}
 	if err := g.start(ctx, &cfg); err != nil {
@@ -205,10 +207,6 @@ func Join(ctx context.Context, cfg Config) (*Gateway, error) {
 // start assembles the node, joins its cluster if one is configured, and begins serving clients.
 func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.prepare(cfg); err != nil {
-		return err
-	}
-	send, stopActor, err := g.spawnTickActor()
-	if err != nil {
 		return err
 	}
 	g.Server.SetLoading("looking for the cluster")
@@ -231,11 +229,13 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 		g.peers.Serve(cfg.PeerListener)
 	}
 	if !accepting {
-		if err := g.listeners.serve(g); err != nil {
+		if err := g.acceptClients(); err != nil {
 			return err
 		}
 	}
-	go g.runTicker(send, stopActor)
+	if g.ticks.actor, err = gateway.StartMaintenance(g.Node.System, g.onTick); err != nil {
+		return err
+	}
 	go g.runWatchdog()
 	g.storage.redisSync.upstream.Start()
 	return nil
@@ -319,10 +319,10 @@ func localSpecs(list []session.Command) []*command.Spec {
 }
 
 // Addr returns the address that clients connect to.
-func (g *Gateway) Addr() *net.TCPAddr { return g.listeners.clientAddr }
+func (g *Gateway) Addr() *net.TCPAddr { return g.listeners.Addr }
 
 // ClusterModeAddr returns the address that cluster-mode clients connect to.
-func (g *Gateway) ClusterModeAddr() *net.TCPAddr { return g.listeners.clusterModeAddr }
+func (g *Gateway) ClusterModeAddr() *net.TCPAddr { return g.listeners.ClusterModeAddr }
 
 // DefaultLoops returns the default number of event loops, which is one per two CPUs. With fewer loops than CPUs, each
 // loop handles more work per wakeup.
@@ -355,17 +355,17 @@ func (g *Gateway) startConsole(cfg *Config) (err error) {
 		return nil
 	}
 	c := console.Config{
-		Certs: g.listeners.certs, Bind: g.listeners.internalHost(cfg), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit, Server: g.Server, Log: cfg.Logger,
+		Certs: g.certs, Bind: cfg.internalHost(g.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit, Server: g.Server, Log: cfg.Logger,
 		Connect: func(open eventloop.Opener) (net.Conn, error) { return eventloop.Connect(g.driver, open) },
 		Dir:     g.storage.dir, Publish: func(channel, message string) { g.hub.Announce(channel, message) },
 	}
-	if g.listeners.clientAddr.Port == 0 && !c.PortGiven { // a TCP console would bypass the Unix socket's permissions
+	if g.listeners.Addr.Port == 0 && !c.PortGiven { // a TCP console would bypass the Unix socket's permissions
 		c.Port = 0
 	}
 	if cfg.Cluster != nil {
 		c.Secret = cfg.Cluster.Secret
 	}
-	c.CertExpiry, c.MaxConns = g.listeners.certExpiry(cfg.Cluster), g.files.console
+	c.CertExpiry, c.MaxConns = g.certExpiry(cfg.Cluster), g.files.console
 	g.console, err = console.Start(c)
 	return err
 }
@@ -378,29 +378,14 @@ func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 	return g.console.Addr()
 }
 
-// runTicker sends ticks until the node stops. It then stops the actor, because a late tick would use resources that are
-// being closed.
-func (g *Gateway) runTicker(send func(tickMessage), stopActor func() error) {
-	defer close(g.ticks.done)
-	t := time.NewTicker(tickInterval)
-	defer t.Stop()
-	for {
-		select {
-		case now := <-t.C:
-			send(tickMessage{now})
-		case <-g.ticks.stop:
-			if err := stopActor(); err != nil {
-				g.log.Warn("background work did not stop in time", "error", err)
-			}
-			return
-		}
-	}
-}
+// fencedDisconnectTicks is how many ticks a fenced node waits before it disconnects clients whose writes no replica has
+// acknowledged. The node is partitioned or its peers are down, so the outcome of those writes is unknown.
+const fencedDisconnectTicks = int(2500 * time.Millisecond / gateway.TickInterval)
 
 // onTick runs the node's periodic background work. n is the sequence number of the tick.
 func (g *Gateway) onTick(at time.Time, n int) {
 	now := at.UnixMilli()
-	g.Node.Tick(now, tickInterval/4) // the same share of time that Redis spends on active expiry
+	g.Node.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
 	g.sagas.Tick(now)
 	if g.Server.Fenced() {
 		g.sagas.Fence()
@@ -408,13 +393,13 @@ func (g *Gateway) onTick(at time.Time, n int) {
 	}
 	g.Server.Tracker.Tick()
 	g.Server.Sample(now)
-	g.Node.Env.Memory.EnforceLimit(&g.Node.Env.Config.Load().Eviction, tickInterval/2)
+	g.Node.Env.Memory.EnforceLimit(&g.Node.Env.Config.Load().Eviction, gateway.TickInterval/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.replication; p != nil {
 		if !g.Server.Fenced() {
 			p.Expire()
 		}
-		p.Collect(tickInterval / 4)
+		p.Collect(gateway.TickInterval / 4)
 		g.Server.Memory.Backlog.Store(p.Tick())
 		g.ticks.memory.observe(g.Node.Env.Topology.Load(), at)
 	}
@@ -425,18 +410,27 @@ func (g *Gateway) onTick(at time.Time, n int) {
 		g.Server.ReapIdle(now)
 		g.rdb.tick(at)
 	}
+	g.ticks.memory.broadcast(g, n%ticksPerSecond == 0)
+	if g.ticks.fenced++; !g.Server.Fenced() {
+		g.ticks.fenced = 0
+	}
+	if g.ticks.fenced%fencedDisconnectTicks == fencedDisconnectTicks-1 {
+		g.driver.CloseHeldConns()
+	}
 }
 
 // Stop stops the node. It flushes pending replies before it closes client connections.
 func (g *Gateway) Stop() {
 	close(g.ticks.stop)
-	<-g.ticks.done
+	if err := g.ticks.actor.Stop(); err != nil {
+		g.log.Warn("background work did not stop in time", "error", err)
+	}
 	g.teardown()
 }
 
 // teardown stops every component that has been started. It is safe to call on a partially started node.
 func (g *Gateway) teardown() {
-	g.listeners.close()
+	g.listeners.Close()
 	if g.console != nil {
 		g.console.Stop()
 	}

@@ -89,7 +89,7 @@ func (g *Gateway) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool,
 		case err := <-joined:
 			return accepting, err
 		case <-slow:
-			if err := g.listeners.serve(g); err != nil {
+			if err := g.acceptClients(); err != nil {
 				cancel()
 				return false, errors.Join(err, <-joined)
 			}
@@ -105,7 +105,7 @@ func (g *Gateway) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool,
 // their number.
 func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
-	bind := g.listeners.internalHost(cfg)
+	bind := cfg.internalHost(g.listeners.Hosts)
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // clients and peers use different interfaces
 	}
@@ -127,10 +127,10 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints: topology.Endpoints{
-			ClusterModePort: g.listeners.clusterModeAddr.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
+			ClusterModePort: g.listeners.ClusterModeAddr.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
 			Announced: config.AnnouncedAddress(g.Server.Config),
 		},
-		ClientPort: g.listeners.clientAddr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
+		ClientPort: g.listeners.Addr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: g.joinProgress(cfg.Progress), Commands: g.Node.Table.NumberSet(),
 		BootstrapOptions: cluster.BootstrapOptions{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.requiredSettings(), InitialSettings: bootstrapSettings, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {

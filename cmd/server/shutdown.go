@@ -115,11 +115,11 @@ func (g *Gateway) RejoinConfig(cfg Config) (Config, bool) {
 	if !g.shutdown.superseded {
 		return cfg, false
 	}
-	cfg.Port, cfg.ClusterModePort, cfg.PortExplicit = g.listeners.clientAddr.Port, g.listeners.clusterModeAddr.Port, true
-	if !g.listeners.fixedPort {
+	cfg.Port, cfg.ClusterModePort, cfg.PortExplicit = g.listeners.Addr.Port, g.listeners.ClusterModeAddr.Port, true
+	if !g.listeners.FixedPort {
 		cfg.DerivedPorts = nil
 	}
-	if g.listeners.clusterModeAddr == g.listeners.clientAddr || g.listeners.clusterModeAddr.Port == g.listeners.TLSPort {
+	if g.listeners.ClusterModeAddr == g.listeners.Addr || g.listeners.ClusterModeAddr.Port == g.listeners.TLSPort {
 		cfg.ClusterModePort = 0
 	}
 	c := *cfg.Cluster

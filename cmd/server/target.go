@@ -4,12 +4,13 @@ import (
 	"net"
 	"slices"
 
+	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // clientTarget returns the address at which a client reaches this node, and the files that it needs for TLS. It
 // prefers a port without TLS, because that needs no files.
-func clientTarget(l *ListenInfo, cfg *Config) suggest.Target {
+func clientTarget(l *gateway.ListenInfo, cfg *Config) suggest.Target {
 	if l.Port == 0 && l.TLSPort == 0 {
 		return suggest.Target{Socket: l.Socket}
 	}

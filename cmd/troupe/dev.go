@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway"
 )
 
 // maxDevNodes limits the number of nodes that `troupe dev` starts.
@@ -46,7 +46,7 @@ func devCommand() *cobra.Command {
 				dir = made
 			}
 			if !c.Flags().Changed("cluster-mode-port") {
-				clusterModePort = server.DerivedPort("cluster-mode-port", port)
+				clusterModePort = gateway.DerivedPort("cluster-mode-port", port)
 			}
 			d, err := newDevCluster(c, node.Flags(), nodes, port, clusterModePort, dir)
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway"
 )
 
 // memberFlags holds the flags that configure cluster membership.
@@ -65,7 +66,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("shards") {
 		cfg.Shards = server.ShardsFor(m.Expect)
 	}
-	binds, err := server.BindAddresses(cfg.Bind)
+	binds, err := gateway.BindAddresses(cfg.Bind)
 	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/gcpolicy"
@@ -164,7 +165,7 @@ func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Gateway, chi
 }
 
 // listenAddresses returns the addresses on which the node accepts standalone (not cluster-mode) clients.
-func listenAddresses(l server.ListenInfo) (all []string) {
+func listenAddresses(l gateway.ListenInfo) (all []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
 			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway"
 )
 
 // startProcess runs the program with the given home directory and an otherwise empty environment.
@@ -91,7 +91,7 @@ search:
 	for {
 		port := findPorts(t, 1)[0]
 		for _, flag := range portFlags {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", server.DerivedPort(flag, port)))
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", gateway.DerivedPort(flag, port)))
 			if err != nil {
 				continue search
 			}
@@ -128,7 +128,7 @@ func TestDefaultPortsOfNeighborsDoNotCollide(t *testing.T) {
 		for port := first; port < first+100; port++ {
 			used[port] = true
 			for _, flag := range portFlags {
-				derived := server.DerivedPort(flag, port)
+				derived := gateway.DerivedPort(flag, port)
 				if used[derived] || derived >= 32768 {
 					t.Errorf("--%s for --port %d is %d", flag, port, derived)
 				}

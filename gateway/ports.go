@@ -1,11 +1,10 @@
-package server
+package gateway
 
 import (
 	"errors"
 	"fmt"
 	"math"
 	"net"
-	"slices"
 	"strconv"
 	"syscall"
 )
@@ -23,31 +22,16 @@ var portOffsets = map[string]int{
 // DerivedPort returns the default value of a port flag for a node with the given client port.
 func DerivedPort(flag string, clientPort int) int { return clientPort + portOffsets[flag] }
 
-// derivePorts fills in the ports that cfg.DerivedPorts lists, once the client port is open. It fails if one of them
-// cannot be used, because falling back to another port would invalidate seed addresses and firewall rules.
-func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
-	ports := map[string]*int{"console-port": &cfg.Console.Port}
-	if needsClusterModePort {
-		ports["cluster-mode-port"] = &cfg.ClusterModePort
+// DerivePort returns the default value of a port flag, after checking that the port is available on host. It fails if
+// the port cannot be used, because falling back to another port would invalidate seed addresses and firewall rules.
+// Ports can be derived only if FixedPort is set.
+func (l *ListenInfo) DerivePort(flag, host string) (int, error) {
+	port := DerivedPort(flag, l.Addr.Port)
+	if problem := portProblem(host, port); problem != "" {
+		return 0, fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: "+
+			"set --%[1]s or choose another --port", flag, port, l.Addr.Port, portOffsets[flag], problem)
 	}
-	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // No other node needs to know an isolated node's internal ports.
-		c := *cfg.Cluster // Do not modify the caller's ClusterConfig.
-		cfg.Cluster = &c
-		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
-	}
-	for _, flag := range cfg.DerivedPorts {
-		if ports[flag] == nil {
-			continue
-		}
-		port := DerivedPort(flag, l.clientAddr.Port)
-		if problem := portProblem(l.internalHost(cfg), port); problem != "" {
-			return fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: set --%[1]s or choose another --port",
-				flag, port, l.clientAddr.Port, portOffsets[flag], problem)
-		}
-		*ports[flag] = port
-	}
-	cfg.Console.Explicit = cfg.Console.Explicit || slices.Contains(cfg.DerivedPorts, "console-port")
-	return nil
+	return port, nil
 }
 
 // portProblem describes why a port cannot be used, or returns "". Other failures are reported when the port is opened.

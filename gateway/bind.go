@@ -1,4 +1,4 @@
-package server
+package gateway
 
 import (
 	"cmp"
@@ -18,9 +18,9 @@ import (
 // maxBindAddresses is the maximum number of addresses that a node listens on. Redis has the same limit.
 const maxBindAddresses = 16
 
-// BindAddresses parses Config.Bind and returns at least one address. Addresses are separated by spaces or commas; "*"
-// and "::*" mean all IPv4 and all IPv6 addresses. An address that cannot be bound is an error, unless it has a "-"
-// prefix, in which case it is skipped.
+// BindAddresses parses the value of --bind and returns at least one address. Addresses are separated by spaces or
+// commas; "*" and "::*" mean all IPv4 and all IPv6 addresses. An address that cannot be bound is an error, unless it
+// has a "-" prefix, in which case it is skipped.
 func BindAddresses(bind string) (hosts []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(bind, ",", " ")) {
 		host, optional := strings.CutPrefix(word, "-")
@@ -32,7 +32,8 @@ func BindAddresses(bind string) (hosts []string, err error) {
 		}
 	}
 	if len(hosts) == 0 || len(hosts) > maxBindAddresses {
-		return nil, fmt.Errorf("--bind %q: specify 1 to %d local addresses, or 0.0.0.0 for all interfaces", bind, maxBindAddresses)
+		return nil, fmt.Errorf("--bind %q: specify 1 to %d local addresses, or 0.0.0.0 for all interfaces",
+			bind, maxBindAddresses)
 	}
 	return hosts, nil
 }
@@ -53,9 +54,11 @@ func checkBind(host string) error {
 	var unknown *net.DNSError
 	switch {
 	case errors.As(err, &unknown):
-		return fmt.Errorf("--bind %s: cannot resolve this host name; specify a local address, or 0.0.0.0 for all interfaces", host)
+		return fmt.Errorf("--bind %s: cannot resolve this host name; "+
+			"specify a local address, or 0.0.0.0 for all interfaces", host)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("--bind %s: not an address of this machine; specify a local address, or 0.0.0.0 for all interfaces (use --advertise for an external address)", host)
+		return fmt.Errorf("--bind %s: not an address of this machine; "+
+			"specify a local address, or 0.0.0.0 for all interfaces (use --advertise for an external address)", host)
 	case err != nil:
 		return fmt.Errorf("--bind %s: %w", host, err)
 	}
@@ -82,7 +85,8 @@ func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.L
 	hints := map[string]string{"port": ", or omit --port to use the next free port"}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE) && tryNext:
-		return nil, fmt.Errorf("ports %d to %d are already in use: choose another port with --%s", port, port+portsToTry-1, flag)
+		return nil, fmt.Errorf("ports %d to %d are already in use: choose another port with --%s",
+			port, port+portsToTry-1, flag)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("--%s %d: port is already in use: choose another port%s", flag, port, hints[flag])
 	case errors.Is(err, syscall.EACCES):

@@ -1,0 +1,73 @@
+package gateway
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupedb/troupe/actors/system"
+)
+
+// TickInterval is the period of background work such as expiring keys and freeing memory.
+const TickInterval = 100 * time.Millisecond
+
+// Maintenance is a running maintenance actor, which does the periodic work that belongs to the whole node rather than
+// to one event loop. Its supervisor always restarts it, so a panic in one tick does not stop later ticks.
+type Maintenance struct {
+	root       *actor.RootContext
+	pid        *actor.PID
+	stopTicker func()
+}
+
+// StartMaintenance calls work every TickInterval, with the time and the sequence number of the tick. Calls do not
+// overlap.
+func StartMaintenance(sys *system.System, work func(now time.Time, n int)) (*Maintenance, error) {
+	props := actor.PropsFromProducer(func() actor.Actor { return &maintenanceActor{work: work} }, system.AlwaysRestart())
+	pid, err := sys.Root.SpawnNamed(props, "maintenance")
+	if err != nil {
+		return nil, fmt.Errorf("start maintenance actor: %w", err)
+	}
+	return &Maintenance{root: sys.Root, pid: pid, stopTicker: startTicker(sys.Root, pid)}, nil
+}
+
+// Stop waits for a running tick to finish and stops the actor. Call it before closing anything that the work uses. It
+// fails if the tick does not finish in time.
+func (m *Maintenance) Stop() error {
+	m.stopTicker()
+	return m.root.StopFuture(m.pid).Wait()
+}
+
+type maintenanceActor struct {
+	work  func(now time.Time, n int)
+	ticks int
+}
+
+// Receive implements actor.Actor.
+func (a *maintenanceActor) Receive(ctx actor.Context) {
+	if t, ok := ctx.Message().(tick); ok {
+		a.work(t.now, a.ticks)
+		a.ticks++
+	}
+}
+
+// tick asks an actor to do its periodic work.
+type tick struct{ now time.Time }
+
+// startTicker sends a tick to pid every TickInterval. No tick is sent after stop has returned.
+func startTicker(root *actor.RootContext, pid *actor.PID) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		t := time.NewTicker(TickInterval)
+		defer t.Stop()
+		for {
+			select {
+			case now := <-t.C:
+				root.Send(pid, tick{now})
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
