@@ -27,29 +27,35 @@ func TestPackagesAreDocumented(t *testing.T) {
 // randomness, so that the simulator can replay them from a seed.
 var purePackages = []string{
 	"coordinator/catalog",
+	"coordinator/consensus",
 	"coordinator/migrate",
 	"coordinator/placement",
 	"coordinator/programs",
-	"coordinator/saga",
 	"coordinator/replication/failover",
-	"shard/types/bitmap",
+	"coordinator/saga",
 	"shard/engine",
-	"shard/types/generic",
-	"shard/types/hash",
 	"shard/keyspace",
-	"shard/types/list",
 	"shard/locks",
 	"shard/storage/rdb",
-	"coordinator/consensus",
+	"shard/types/bitmap",
+	"shard/types/generic",
+	"shard/types/geo",
+	"shard/types/hash",
+	"shard/types/hyperloglog",
+	"shard/types/list",
+	"shard/types/sample",
+	"shard/types/scan",
 	"shard/types/set",
+	"shard/types/sort",
 	"shard/types/str",
-	"shard/wire",
+	"shard/types/stream",
 	"shard/types/zset",
+	"shard/wire",
 }
 
 // impureFiles maps the files that are exempt from TestEnginesArePure to the reason for the exemption.
 var impureFiles = map[string]string{
-	"coordinator/saga/running.go": "every goroutine of a node registers its running scripts here",
+	"coordinator/saga/script_tracker.go": "every goroutine of a node registers its running scripts here",
 }
 
 var (

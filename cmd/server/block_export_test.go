@@ -3,7 +3,9 @@ package server
 import "github.com/troupedb/troupe/gateway/eventloop"
 
 // BlockReplication blocks the replication event loop until resume is called.
-func (g *Gateway) BlockReplication() (resume func()) { return block(g.storage.replication.Loops()[0]) }
+func (g *Gateway) BlockReplication() (resume func()) {
+	return block(g.storage.replicationLoop.Loops()[0])
+}
 
 // BlockLastLoop blocks one of the client event loops until resume is called.
 func (g *Gateway) BlockLastLoop() (resume func()) {

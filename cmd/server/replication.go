@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
@@ -72,13 +71,11 @@ func (m *member) Switchover(ctx context.Context, to topology.Replica, shards []t
 }
 
 // ReplicationStats implements session.ReplicaSource.
-func (m *member) ReplicationStats() session.ReplicationStats {
-	st := m.g.storage.replication.Stats()
-	for _, f := range m.g.storage.replication.SyncProgress() {
-		st.Sent, st.Unsent = st.Sent+f.Keys, st.Unsent+f.KeysLeft
-	}
-	st.HasRecoveryPoint = len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
-	return st
+func (m *member) ReplicationStats() replication.Stats { return m.g.storage.replication.Stats() }
+
+// HasRecoveryPoint implements session.ReplicaSource.
+func (m *member) HasRecoveryPoint() bool {
+	return len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
 }
 
 // ViewReplica implements session.ReplicaSource.
@@ -89,26 +86,27 @@ func (m *member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
 // startReplication creates the replication manager, which starts replicating once the topology assigns replicas.
 func (g *Gateway) startReplication(cfg *Config) {
 	disk := g.storage.durability.join(g)
+	g.storage.replicationLoop = peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver {
+		if cfg.DedicatedProcs {
+			runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+		}
+		// With appendfsync always, sessions block on fsync.
+		nonBlocking := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always }
+		o := eventloop.Options{Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: g.driver, NonBlocking: nonBlocking}
+		d, err := eventloop.New(o, h, func() int { return 0 })
+		if err != nil { // for example, the process is out of file descriptors
+			g.log.Warn("cannot start the replication event loop; using the slower portable driver", "error", err)
+			d = eventloop.NewPortable(eventloop.Options{}, h, func() int { return 0 })
+		}
+		return d
+	})
 	g.storage.replication = replication.New(replication.Options{
 		Disk:    disk,
 		Catalog: g.member, Log: g.storage.log, Topology: g.Node.Env.Topology, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, g.peers, m)
 		},
-		NewDriver: func() eventloop.Driver {
-			if cfg.DedicatedProcs {
-				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
-			}
-			// With appendfsync always, sessions block on fsync.
-			nonBlocking := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always }
-			o := eventloop.Options{Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: g.driver, NonBlocking: nonBlocking}
-			d, err := eventloop.New(o, replication.Handler{}, func() int { return 0 })
-			if err != nil { // for example, the process is out of file descriptors
-				g.log.Warn("cannot start the replication event loop; using the slower portable driver", "error", err)
-				d = eventloop.NewPortable(eventloop.Options{}, replication.Handler{}, func() int { return 0 })
-			}
-			return d
-		},
+		Network:      g.storage.replicationLoop,
 		CommandCount: g.CommandCounter(),
 		EnableLog:    func(ctx context.Context) error { return g.Node.EnableLog(ctx, g.sagas) },
 		Outcomes:     func() []changelog.Saga { return g.sagas.Outcomes() },

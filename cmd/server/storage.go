@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard"
@@ -39,8 +40,9 @@ type storage struct {
 	stopDelay func() // stops the reader enabled by logDelayEnvVar; may be nil
 	// replication sends this node's log to its replicas and holds its replicas of other nodes. It is nil if the node is
 	// not in a cluster.
-	replication *replication.Manager
-	redisSync   redisSync
+	replication     *replication.Manager
+	replicationLoop *peer.ReplicationLoop // reads the replication links
+	redisSync       redisSync
 
 	ctx       context.Context
 	rewriting atomic.Bool // a checkpoint of all shards is running or about to start

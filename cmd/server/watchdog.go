@@ -58,8 +58,8 @@ func (w *watchdog) probeAll() {
 	for i, post := range eventloop.Loops(w.g.driver) {
 		w.probe("event loop "+strconv.Itoa(i), post)
 	}
-	if replicator := w.g.storage.replication; replicator != nil {
-		for _, post := range replicator.Loops() {
+	if loop := w.g.storage.replicationLoop; loop != nil {
+		for _, post := range loop.Loops() {
 			w.probe("the replication event loop", post)
 		}
 	}

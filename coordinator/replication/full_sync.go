@@ -110,7 +110,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil && !errors.Is(err, shard.ErrGone) {
 			return err
 		}
-		r.mgr.fullSyncs.Add(1)
+		r.mgr.counters.fullSyncs.Add(1)
 		st.keysSent, st.took = st.keysSent+s.Engine.Keys.Load(), time.Since(st.began)
 	}
 	return nil

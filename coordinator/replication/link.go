@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"net"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -75,7 +75,7 @@ var (
 
 // replicaLink is the primary's side of a connection to a replica.
 type replicaLink struct {
-	sock      eventloop.SocketWriter
+	sock      LinkWriter
 	log       *changelog.Reader
 	requestMu sync.Mutex // held from sending a request until its response arrives
 
@@ -103,14 +103,17 @@ type replicaLink struct {
 }
 
 // newLink returns a link to a replica. No records are sent until start is called.
-func newLink(sock net.Conn) *replicaLink {
-	l := &replicaLink{sock: eventloop.NewSocketWriter(sock), done: make(chan struct{}), responses: make(chan []byte, 1), caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1)}
+func newLink(sock LinkWriter) *replicaLink {
+	l := &replicaLink{
+		sock: sock, done: make(chan struct{}), responses: make(chan []byte, 1),
+		caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1),
+	}
 	l.cond.L = &l.mu
 	return l
 }
 
-// onClose implements linkReader.
-func (l *replicaLink) onClose(reason error) { l.fail(reason) }
+// OnClose implements LinkReader.
+func (l *replicaLink) OnClose(reason error) { l.fail(cmp.Or(reason, errClosed)) }
 
 // fail closes the link with the given error. Only the first error is kept.
 func (l *replicaLink) fail(err error) {
@@ -225,8 +228,8 @@ func (l *replicaLink) writeLoop() {
 	}
 }
 
-// onData implements linkReader. It handles the replica's acknowledgements and responses.
-func (l *replicaLink) onData(_ *eventloop.Conn, b []byte) (used int, err error) {
+// OnData implements LinkReader. It handles the replica's acknowledgements and responses.
+func (l *replicaLink) OnData(_ FlowControl, b []byte) (used int, err error) {
 	position := uint64(0)
 	for len(b)-used >= lengthBytes {
 		size := int(binary.LittleEndian.Uint32(b[used:]))

@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
 // A replica whose machine does not acknowledge packets is removed as quickly as one that gossip suspects. A replica
@@ -29,7 +28,9 @@ func TestUnreachableMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer remote.Close()
-	l, o := newLink(ours), &remoteReplica{mgr: New(p.primary.opts)}
+	opts := p.primary.opts
+	opts.Network = NewTestNetwork(t, true)
+	l, o := newLink(opts.Network.NewWriter(ours)), &remoteReplica{mgr: New(opts)}
 	defer o.mgr.Stop()
 	defer l.fail(errClosed)
 	o.mgr.opts.Suspected, l.synchronous = neverSuspected, true
@@ -52,7 +53,7 @@ func TestUnreachableMachine(t *testing.T) {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
 	l.Enqueue([]byte{frameGetInventory})
-	if p.until("the kernel to retransmit", func() bool { return eventloop.Retransmitting(l.sock) }); !dropped() {
+	if p.until("the kernel to retransmit", l.sock.Retransmitting); !dropped() {
 		t.Error("the unreachable replica was not removed")
 	}
 	l.synchronous = false // after removal, the replica would continue to receive the log

@@ -41,7 +41,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 func TestUnsentIsBounded(t *testing.T) {
 	ours, remote := net.Pipe()
 	defer remote.Close()
-	l, frame := newLink(ours), make([]byte, 1<<20)
+	l, frame := newLink(NewTestNetwork(t, true).NewWriter(ours)), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes are queued", sent)

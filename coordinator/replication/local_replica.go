@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -35,7 +34,7 @@ var errDiverged = errors.New("replica has diverged from the primary")
 type localReplica struct {
 	mgr            *Manager
 	primary        topology.Replica
-	sock           eventloop.SocketWriter
+	sock           LinkWriter
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
 	// failed holds the error that made the replica unusable, or nil.
 	failed atomic.Pointer[error]
@@ -58,7 +57,7 @@ type localReplica struct {
 	waiters      int       // number of callers blocked in whenApplied
 	waitingSince time.Time // when the first of them started waiting
 	idle         sync.Cond
-	paused       *eventloop.Conn // non-nil while reading from the link is paused
+	paused       FlowControl // non-nil while reading from the link is paused
 
 	received uint64
 	position uint64
@@ -72,15 +71,15 @@ func (c *localReplica) setStandby(s *standby.Standby) {
 }
 
 func newLocalReplica(primary topology.Replica, sock net.Conn, mgr *Manager) *localReplica {
-	c := &localReplica{primary: primary, sock: &lockedWriter{SocketWriter: eventloop.NewSocketWriter(sock)}, mgr: mgr}
+	c := &localReplica{primary: primary, sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}, mgr: mgr}
 	c.setStandby(standby.New(shard.Makers(), mgr.baseKeyspace))
 	c.idle.L = &c.mu
 	return c
 }
 
-// onData implements linkReader. It writes the complete frames to disk, acknowledges them, and then applies or queues
+// OnData implements LinkReader. It writes the complete frames to disk, acknowledges them, and then applies or queues
 // them.
-func (c *localReplica) onData(conn *eventloop.Conn, in []byte) (used int, err error) {
+func (c *localReplica) OnData(flow FlowControl, in []byte) (used int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.frozen {
@@ -109,8 +108,8 @@ func (c *localReplica) onData(conn *eventloop.Conn, in []byte) (used int, err er
 		return 0, ackErr
 	}
 	if c.queuedBytes > maxApplyQueue || c.applying && c.waiters > 0 && time.Since(c.waitingSince) > drainPauseDelay {
-		conn.Pause()
-		c.paused = conn
+		flow.Pause()
+		c.paused = flow
 	}
 	return used, nil
 }
@@ -168,9 +167,9 @@ func (c *localReplica) applyQueued() {
 		}
 		c.mu.Lock()
 		if c.queuedBytes -= size; c.paused != nil && c.queuedBytes < maxApplyQueue/2 && (c.waiters == 0 || c.queuedBytes == 0) {
-			conn := c.paused
+			flow := c.paused
 			c.paused = nil
-			conn.Post(conn.Resume)
+			flow.Post(flow.Resume)
 		}
 	}
 	c.applying = false
@@ -256,8 +255,8 @@ func (c *localReplica) applyFrame(b []byte) error {
 	return nil
 }
 
-// onClose implements linkReader. The replica keeps its data.
-func (c *localReplica) onClose(error) {
+// OnClose implements LinkReader. The replica keeps its data.
+func (c *localReplica) OnClose(error) {
 	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
 		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "member", c.primary.Member, "error", *err)
 	}

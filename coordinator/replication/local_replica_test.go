@@ -24,9 +24,9 @@ func TestLongResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer there.Close()
-	p, l := newPair(t, 1), newLink(here)
+	p, l := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(here))
 	defer l.fail(errClosed)
-	if err := adoptLink(p.primary.driver(), here, l); err != nil {
+	if err := p.primary.opts.Network.Adopt(here, l); err != nil {
 		t.Fatal(err)
 	}
 	c := newLocalReplica(topology.Replica{}, there, p.replica)

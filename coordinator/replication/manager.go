@@ -15,8 +15,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/coordinator/replication/failover"
-	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -41,8 +39,8 @@ type Options struct {
 	EnableLog func(context.Context) error
 	// Dial opens a replication link to a member.
 	Dial func(ctx context.Context, m *topology.Member) (net.Conn, error)
-	// NewDriver starts the single-loop driver that reads the replication links. The driver must use Handler.
-	NewDriver func() eventloop.Driver
+	// Network reads and writes the links. The Manager closes it when it stops.
+	Network Network
 	// CommandCount returns the number of commands served. A full sync slows down while it rises.
 	CommandCount func() uint64
 	// Outcomes returns the transactions that have committed on this node and that other nodes may still ask about.
@@ -64,11 +62,9 @@ type Manager struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	driver func() eventloop.Driver // reads the links; started on first use
 
-	driverStarted atomic.Bool
-	counters
-	backlog backlog
+	counters counters
+	backlog  backlog
 	// swapMu is held while a local replica is promoted or moved to a new link.
 	swapMu sync.Mutex
 
@@ -95,9 +91,29 @@ type counters struct {
 	reads     atomic.Uint64 // reads served by Peek
 }
 
-// Stats returns the current counter values.
-func (c *counters) Stats() session.ReplicationStats {
-	return session.ReplicationStats{FullSyncs: c.fullSyncs.Load(), Adopted: c.reused.Load(), Resumed: c.resumed.Load(), ResumeFailures: c.expired.Load(), ReplicaReads: c.reads.Load()}
+// Stats counts a node's replication activity.
+type Stats struct {
+	// Sent and Unsent are the numbers of keys sent and remaining in the full syncs that are in progress.
+	Sent, Unsent int64
+
+	FullSyncs      uint64 // shards of this node that were sent to a replica by full sync
+	Adopted        uint64 // replicas that started from the data this node held as their previous primary
+	Resumed        uint64 // replication links that resumed from the replica's position
+	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
+	ReplicaReads   uint64 // commands served from a replica
+}
+
+// Stats returns the node's replication statistics.
+func (mgr *Manager) Stats() Stats {
+	c := &mgr.counters
+	st := Stats{
+		FullSyncs: c.fullSyncs.Load(), Adopted: c.reused.Load(), Resumed: c.resumed.Load(),
+		ResumeFailures: c.expired.Load(), ReplicaReads: c.reads.Load(),
+	}
+	for _, p := range mgr.SyncProgress() {
+		st.Sent, st.Unsent = st.Sent+p.Keys, st.Unsent+p.KeysLeft
+	}
+	return st
 }
 
 // New returns a Manager. It opens no links until ApplyTopology is called.
@@ -105,23 +121,11 @@ func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
 	p := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{}, local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
 	p.restarting = map[topology.MemberNumber]topology.IncarnationID{}
-	p.driver = sync.OnceValue(func() eventloop.Driver {
-		p.driverStarted.Store(true)
-		return o.NewDriver()
-	})
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
 		p.wg.Go(diskManager{p}.run)
 	}
 	return p
-}
-
-// Loops returns the event loop that reads the replication links, if it has been started.
-func (mgr *Manager) Loops() []eventloop.PostFunc {
-	if !mgr.driverStarted.Load() {
-		return nil
-	}
-	return eventloop.Loops(mgr.driver())
 }
 
 // Stop closes all links and frees the local replicas. The node must send no output after this, because commits no
@@ -140,9 +144,7 @@ func (mgr *Manager) Stop() {
 		c.drop()
 	}
 	mgr.wg.Wait()
-	if mgr.driverStarted.Load() {
-		mgr.driver().Close()
-	}
+	mgr.opts.Network.Close()
 }
 
 // ApplyTopology starts and stops replicating to other nodes as d requires, and frees local replicas that are no longer
@@ -364,11 +366,11 @@ func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
 	}
 	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
 	if err == nil {
-		err = adoptLink(mgr.driver(), sock, c)
+		err = mgr.opts.Network.Adopt(sock, c)
 	}
 	if err != nil {
 		mgr.opts.Logger.Debug("cannot accept replication link", "of", from.Name, "error", err)
-		c.onClose(err)
+		c.OnClose(err)
 		sock.Close()
 	}
 }
@@ -411,7 +413,7 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	if ks := c.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
 		return false
 	}
-	mgr.reads.Add(1)
+	mgr.counters.reads.Add(1)
 	return true
 }
 

@@ -22,11 +22,11 @@ type failoverRig struct {
 // connect streams an incarnation's log to a node.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	here, there := net.Pipe()
-	l := newLink(here)
+	l := newLink(NewTestNetwork(t, true).NewWriter(here))
 	go l.writeLoop()
 	t.Cleanup(func() { l.fail(errClosed) })
 	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, there)
-	if err := adoptLink(to.driver(), here, l); err != nil {
+	if err := to.opts.Network.Adopt(here, l); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {

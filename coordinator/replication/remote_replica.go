@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
@@ -102,9 +101,9 @@ func (r *remoteReplica) tick() {
 	if l := r.link.Load(); l != nil {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
-		l.checkLiveness(r.mgr.opts.Suspected(r.id.Member) || eventloop.Retransmitting(l.sock))
+		l.checkLiveness(r.mgr.opts.Suspected(r.id.Member) || l.sock.Retransmitting())
 		// TCP backs off to two minutes between retries, so redialing recovers sooner.
-		if eventloop.WriterUnreachable(l.sock) {
+		if l.sock.Unreachable() {
 			l.fail(errUnresponsive)
 		}
 	}
@@ -132,9 +131,9 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	}
 	r.state.Store(stateIdle)
 	defer r.state.Store(stateIdle)
-	l := newLink(sock)
+	l := newLink(r.mgr.opts.Network.NewWriter(sock))
 	r.mgr.wg.Go(l.writeLoop)
-	if err := adoptLink(r.mgr.driver(), sock, l); err != nil {
+	if err := r.mgr.opts.Network.Adopt(sock, l); err != nil {
 		l.fail(err)
 	}
 	defer context.AfterFunc(ctx, func() { l.fail(errClosed) })()
@@ -189,9 +188,9 @@ func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	}
 	switch {
 	case resumed:
-		r.mgr.resumed.Add(1)
+		r.mgr.counters.resumed.Add(1)
 	case expired:
-		r.mgr.expired.Add(1)
+		r.mgr.counters.expired.Add(1)
 	}
 	return err
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
@@ -113,13 +112,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		Memory:    Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 { return math.MaxInt64 }},
 		Isolated:  func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
-		NewDriver: func() eventloop.Driver {
-			d, err := eventloop.New(eventloop.Options{Loops: 1, Portable: seed%2 == 0}, Handler{}, func() int { return 0 })
-			if err != nil {
-				t.Fatal(err)
-			}
-			return d
-		},
+		Network:   NewTestNetwork(t, seed%2 == 0),
 		EnableLog: func(context.Context) error { return nil },
 		Dial: func(context.Context, *topology.Member) (net.Conn, error) {
 			p.links.Add(1)
@@ -136,11 +129,13 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			return limited, err
 		},
 	}
+	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.primary = New(o)
 	o.Catalog = nil
 	for _, f := range change {
 		f(&o)
 	}
+	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.replica = New(o)
 	p.replica.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
 	var accepting sync.WaitGroup

@@ -53,7 +53,7 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 		}
 		mgr.mu.Unlock()
 		if ok {
-			mgr.reused.Add(1)
+			mgr.counters.reused.Add(1)
 			return prev.ks
 		}
 		if ks, wait := mgr.baseFromOtherReplica(shard, epoch); ks != nil || !wait && !here {
@@ -88,7 +88,7 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 		s.KS.Close()
 		return nil, false
 	}
-	mgr.reused.Add(1)
+	mgr.counters.reused.Add(1)
 	return s.KS, false
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -81,7 +82,7 @@ func okOrErr(ok bool) string {
 
 func statsSection(w *infoReport) {
 	_, downstream := w.srv.Downstreams.Status()
-	st, rates, replication := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
+	st, rates, repl := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
 		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
@@ -93,8 +94,8 @@ func statsSection(w *infoReport) {
 		"instantaneous_ops_per_sec", int64(rates.Commands),
 		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
 		"instantaneous_input_kbps", kilobytes(rates.In), "instantaneous_output_kbps", kilobytes(rates.Out),
-		"rejected_connections", st.Rejected.Load(), "sync_full", replication.FullSyncs+downstream.Full,
-		"sync_partial_ok", replication.Resumed+replication.Adopted+downstream.Resumed, "sync_partial_err", replication.ResumeFailures+downstream.ResumeFailures,
+		"rejected_connections", st.Rejected.Load(), "sync_full", repl.FullSyncs+downstream.Full,
+		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err", repl.ResumeFailures+downstream.ResumeFailures,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
@@ -131,7 +132,7 @@ func replicationSection(w *infoReport) {
 	}
 	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
-		if st.HasRecoveryPoint {
+		if c.HasRecoveryPoint() {
 			hasRecoveryPoint = 1
 		}
 		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
@@ -193,7 +194,7 @@ func clusterSection(w *infoReport) {
 }
 
 // replicationStats returns this node's replication counters, both as a primary and as a replica.
-func replicationStats(srv *session.Server) (s session.ReplicationStats) {
+func replicationStats(srv *session.Server) (s replication.Stats) {
 	if c, ok := srv.Cluster.(session.ReplicaSource); ok {
 		s = c.ReplicationStats()
 	}

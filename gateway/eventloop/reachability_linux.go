@@ -1,47 +1,11 @@
 package eventloop
 
-import (
-	"net"
-	"syscall"
+import "golang.org/x/sys/unix"
 
-	"golang.org/x/sys/unix"
-)
-
-// Retransmitting reports whether the kernel has retransmitted data on w and still has no acknowledgement. That means
-// the remote machine or the network path is down, because a machine still acknowledges packets while its process is
-// busy or paused. Detection takes at least 200 ms.
-func Retransmitting(w SocketWriter) (retransmitting bool) {
-	withSocket(w, func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		retransmitting = err == nil && info.Retransmits > 0
-	})
-	return retransmitting
-}
-
-// WriterUnreachable is like Unreachable, for a SocketWriter.
-func WriterUnreachable(w SocketWriter) (result bool) {
-	withSocket(w, func(fd uintptr) { result = unreachable(int(fd)) })
-	return result
-}
-
-// withSocket calls f with the descriptor of the network socket behind w, if there is one.
-func withSocket(w SocketWriter, f func(fd uintptr)) {
-	var underlying net.Conn
-	switch w := w.(type) {
-	case *fdWriter:
-		w.mu.RLock()
-		defer w.mu.RUnlock()
-		if underlying = w.underlying; underlying == nil && w.fd != 0 {
-			f(uintptr(w.fd))
-		}
-	case connWriter:
-		underlying = underlyingConn(w.Conn)
-	}
-	if c, ok := underlying.(syscall.Conn); ok {
-		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(f) // fails if the connection is closed
-		}
-	}
+// retransmitting implements SocketWriter.Retransmitting.
+func retransmitting(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && info.Retransmits > 0
 }
 
 // Abort resets the connection immediately and discards undelivered data. After a regular Close, the kernel would keep

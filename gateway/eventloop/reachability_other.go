@@ -2,8 +2,8 @@
 
 package eventloop
 
-// Retransmitting always returns false on this platform, where TCP state is not inspected.
-func Retransmitting(SocketWriter) bool { return false }
+// retransmitting always returns false on this platform, where TCP state is not inspected.
+func retransmitting(int) bool { return false }
 
 // Abort is the same as Close on this platform. Undelivered data is not discarded.
 func Abort(c *Conn) { c.Close() }
@@ -14,5 +14,5 @@ func EnableProbes(*Conn) {}
 // Unreachable always returns false on this platform.
 func Unreachable(*Conn) bool { return false }
 
-// WriterUnreachable always returns false on this platform.
-func WriterUnreachable(SocketWriter) bool { return false }
+// unreachable always returns false on this platform.
+func unreachable(int) bool { return false }

@@ -17,6 +17,12 @@ type SocketWriter interface {
 	TryWrite(b []byte) (n int, err error)
 	// Disconnect shuts the connection down, including for the driver that reads from it.
 	Disconnect()
+	// Retransmitting reports whether the kernel has retransmitted data and still has no acknowledgement. That means the
+	// remote machine or the network path is down, because a machine still acknowledges packets while its process is
+	// busy or paused. Detection takes at least 200 ms, and only works on Linux.
+	Retransmitting() bool
+	// Unreachable is like the function of the same name for a Conn.
+	Unreachable() bool
 }
 
 // NewSocketWriter returns a writer for sock. Call it before a driver adopts the connection.
@@ -51,6 +57,21 @@ type connWriter struct{ net.Conn }
 func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
 func (p connWriter) Disconnect() { p.Close() }
+
+func (p connWriter) Retransmitting() bool { return testSocket(underlyingConn(p.Conn), retransmitting) }
+
+func (p connWriter) Unreachable() bool { return testSocket(underlyingConn(p.Conn), unreachable) }
+
+// testSocket returns the result of test for the descriptor of c. It returns false if c is nil or closed, or has no
+// descriptor.
+func testSocket(c net.Conn, test func(fd int) bool) (result bool) {
+	if c, ok := c.(syscall.Conn); ok {
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { result = test(int(fd)) }) // fails if the connection is closed
+		}
+	}
+	return result
+}
 
 // fdWriter is a SocketWriter that uses a duplicated descriptor. The descriptor is not registered with Go's network
 // poller, which would otherwise wake a thread for all input that the event loop already handles.
@@ -92,6 +113,20 @@ func (s *fdWriter) awaitWritable() error {
 		return nil
 	}
 	return err
+}
+
+func (s *fdWriter) Retransmitting() bool { return s.testSocket(retransmitting) }
+
+func (s *fdWriter) Unreachable() bool { return s.testSocket(unreachable) }
+
+// testSocket returns the result of test for the descriptor of the network socket, or false if that is closed.
+func (s *fdWriter) testSocket(test func(fd int) bool) bool {
+	if s.underlying != nil {
+		return testSocket(s.underlying, test)
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.fd != 0 && test(s.fd)
 }
 
 func (s *fdWriter) Disconnect() {

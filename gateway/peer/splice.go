@@ -41,5 +41,5 @@ type splicedConn struct {
 	outer *tls.Conn
 }
 
-// NetConn returns the socket under the TLS connection, for eventloop.Retransmitting.
+// NetConn returns the socket under the TLS connection, for SocketWriter.Retransmitting.
 func (s splicedConn) NetConn() net.Conn { return s.outer.NetConn() }

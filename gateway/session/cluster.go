@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -32,7 +33,9 @@ type Cluster interface {
 
 // ReplicaSource is implemented by a Cluster that replicates its shards.
 type ReplicaSource interface {
-	ReplicationStats() ReplicationStats
+	ReplicationStats() replication.Stats
+	// HasRecoveryPoint reports whether there is a recovery point to which all nodes return after a power loss.
+	HasRecoveryPoint() bool
 	// ViewReplica calls f with this node's replica of another node's shard, and returns f's result. It never blocks,
 	// and returns false if there is no up-to-date replica. f must not modify the keyspace.
 	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool
@@ -40,20 +43,6 @@ type ReplicaSource interface {
 
 // FlusherSource is implemented by a Cluster that can report when changes are durable on disk.
 type FlusherSource interface{ Flusher() *recovery.Flusher }
-
-// ReplicationStats counts a node's replication activity.
-type ReplicationStats struct {
-	// Sent and Unsent are the numbers of keys sent and remaining in the full syncs that are in progress.
-	Sent, Unsent int64
-
-	FullSyncs      uint64 // shards of this node that were sent to a replica by full sync
-	Adopted        uint64 // replicas that started from the data this node held as their previous primary
-	Resumed        uint64 // replication links that resumed from the replica's position
-	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
-	ReplicaReads   uint64 // commands served from a replica
-	// HasRecoveryPoint is true if there is a recovery point to which all nodes return after a power loss.
-	HasRecoveryPoint bool
-}
 
 // Recoverer is the subset of Cluster that is also available while a restarted node is waiting to rejoin.
 type Recoverer interface {
