@@ -49,7 +49,7 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 				got <- fmt.Sprint(v, " ", err)
 			}()
 			for n := 0; n == 0; time.Sleep(time.Millisecond) {
-				n = int(info(t, clients[round%3], "blocked_clients"))
+				n = int(infoInt(t, clients[round%3], "blocked_clients"))
 			}
 			ready := keys[3]
 			if _, err := clients[1].TxPipelined(ctx, func(p redis.Pipeliner) error {
@@ -132,7 +132,7 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	for waits := int64(0); waits < consumers; time.Sleep(time.Millisecond) {
 		waits = 0
 		for _, c := range clients {
-			waits += int64(info(t, c, "blocked_clients"))
+			waits += int64(infoInt(t, c, "blocked_clients"))
 		}
 	}
 	if err := clients[0].XGroupDestroy(ctx, streams[3], "group").Err(); err != nil {
@@ -159,7 +159,7 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 				key, v, err := at.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i], first, second).Result()
 				got[i] <- fmt.Sprint(key[:min(len(key), 1)], v, err)
 			}()
-			for info(t, at, "blocked_clients") != int64(i+1) {
+			for infoInt(t, at, "blocked_clients") != int64(i+1) {
 				time.Sleep(time.Millisecond)
 			}
 		}
@@ -190,7 +190,7 @@ func TestBlockedClientsRespectKeyOrder(t *testing.T) {
 		keys := []string{fmt.Sprint("high", round), fmt.Sprint("usual", round), fmt.Sprint("low", round)}
 		at, got := clients[round%3], make(chan []string)
 		go func() { got <- at.BLPop(ctx, 20*time.Second, keys...).Val() }()
-		for info(t, at, "blocked_clients") == 0 {
+		for infoInt(t, at, "blocked_clients") == 0 {
 			time.Sleep(time.Millisecond)
 		}
 		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {

@@ -176,7 +176,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 			got <- v
 		}()
 		for n := 0; n == 0; time.Sleep(time.Millisecond) {
-			n = int(info(t, blocked, "blocked_clients"))
+			n = int(infoInt(t, blocked, "blocked_clients"))
 		}
 		key := fmt.Sprint("l", i%5+1)
 		if err := clients[(i+1)%3].RPush(ctx, key, i).Err(); err != nil {
@@ -197,7 +197,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 			moved <- clients[i].BLMove(ctx, "src", fmt.Sprint("dst", i), "LEFT", "LEFT", 20*time.Second).Val()
 		}()
 		for n := 0; n == 0; time.Sleep(time.Millisecond) {
-			n = int(info(t, clients[i], "blocked_clients"))
+			n = int(infoInt(t, clients[i], "blocked_clients"))
 		}
 		clients[2].RPush(ctx, "src", want)
 		if got := <-moved; got != want {
@@ -232,7 +232,7 @@ func TestWatchAcrossNodes(t *testing.T) {
 	}
 }
 
-func info(t testing.TB, c *redis.Client, field string) (n int64) {
+func infoInt(t testing.TB, c *redis.Client, field string) (n int64) {
 	t.Helper()
 	for _, line := range splitLines(c.Info(t.Context()).Val()) {
 		if _, err := fmt.Sscanf(line, field+":%d", &n); err == nil {

@@ -18,7 +18,7 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 	}
 	expect(t, c, "1", "UNLINK", "set")
 	nodes[0].Node.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
-	if got := fmt.Sprint(info(t, c, "expired_keys"), info(t, c, "lazyfree_pending_objects")); got != "20000 0" {
+	if got := fmt.Sprint(infoInt(t, c, "expired_keys"), infoInt(t, c, "lazyfree_pending_objects")); got != "20000 0" {
 		t.Errorf("expired keys and pending lazy frees: got %s, want 20000 0", got)
 	}
 }
@@ -39,7 +39,7 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 		}
 		expect(t, clients[0], "OK", args...)
 	}
-	eventually(t, "a copy", func() bool { return info(t, clients[0], "troupe_replica_memory") > much })
+	eventually(t, "a copy", func() bool { return infoInt(t, clients[0], "troupe_replica_memory") > much })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "the replica to be freed", func() bool { return info(t, clients[0], "troupe_replica_memory") < much/100 })
+	eventually(t, "the replica to be freed", func() bool { return infoInt(t, clients[0], "troupe_replica_memory") < much/100 })
 }

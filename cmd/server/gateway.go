@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/commands/connection"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -27,6 +28,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -280,9 +282,9 @@ func (g *Gateway) prepare(cfg *Config) error {
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
 	g.Server.Ports.Target = clientTarget(&g.listeners.ListenInfo, cfg)
 	node.Env.Liveness.Fenced = g.Server.Fenced
-	g.Server.ACL.Describe = commands.DescribeClient
+	g.Server.ACL.Describe = connection.DescribeClient
 	g.initPeers(cfg, tracking.Piggybacker{Tracker: tracker})
-	g.snapshots = snapshot.New(g.Server, commands.RedisVersion)
+	g.snapshots = snapshot.New(g.Server, version.Redis)
 	g.storage.redisSync = g.newRedisSync()
 	g.hub.Attach(g.Server)
 	tracker.Attach(g.Server)

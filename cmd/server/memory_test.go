@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -54,7 +54,7 @@ func TestOverheadEvictsNothing(t *testing.T) {
 	dialRESP(t, nodes[0]).send("PSYNC ? -1")
 	eventually(t, "changes to pile up for the downstream server", func() bool {
 		setKeys(t, c, keys, size)
-		return info(t, c, "mem_clients_slaves") > 2*limit
+		return infoInt(t, c, "mem_clients_slaves") > 2*limit
 	})
 	queuing := dialRESP(t, nodes[0])
 	queuing.send("MULTI")
@@ -64,7 +64,7 @@ func TestOverheadEvictsNothing(t *testing.T) {
 		queuing.expect("+QUEUED")
 	}
 	eventually(t, "both to be reported", func() bool {
-		return info(t, c, "mem_clients_normal") > limit && info(t, c, "mem_not_counted_for_evict") > 3*limit
+		return infoInt(t, c, "mem_clients_normal") > limit && infoInt(t, c, "mem_not_counted_for_evict") > 3*limit
 	})
 
 	setKeys(t, c, keys, size)
@@ -104,7 +104,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 			w.readReply()
 		}
 		eventually(t, "the client to be evicted: "+tc.command, func() bool {
-			return info(t, clients[0], "evicted_clients") > int64(evicted)
+			return infoInt(t, clients[0], "evicted_clients") > int64(evicted)
 		})
 	}
 }
@@ -175,12 +175,12 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	lastOwn := make([]int, len(nodes))
 	check := func(when string, hits int64) {
 		t.Helper()
-		if got := info(t, c, "keyspace_hits"); got != hits {
+		if got := infoInt(t, c, "keyspace_hits"); got != hits {
 			t.Errorf("%s: keyspace_hits is %d, want %d", when, got, hits)
 		}
 		for i, g := range nodes {
 			own := 0
-			fmt.Sscan(commands.LocalInfo(g.Server)["keyspace_hits"], &own)
+			fmt.Sscan(info.LocalFields(g.Server)["keyspace_hits"], &own)
 			if own < lastOwn[i] {
 				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", when, i+1, lastOwn[i], own)
 			}
@@ -230,7 +230,7 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
 		cfg.ContainerMemory, cfg.MaxMemory = tc.container, tc.explicit
 		g, c := startNode(t, cfg)
-		if got := fmt.Sprint(info(t, c, "maxmemory")); got != tc.want {
+		if got := fmt.Sprint(infoInt(t, c, "maxmemory")); got != tc.want {
 			t.Errorf("container %d, --maxmemory %q: maxmemory is %s, want %s", tc.container, tc.explicit, got, tc.want)
 		}
 		g.Stop()
@@ -277,7 +277,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	expect(t, clients[0], "OK", "SET", "{full}new", "v")
 	for _, c := range clients {
 		until(t, "transactions to be accepted", func() bool { return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK" })
-		if n := info(t, c, "troupe_recovered_panics"); n != 0 {
+		if n := infoInt(t, c, "troupe_recovered_panics"); n != 0 {
 			t.Errorf("%d panics", n)
 		}
 	}

@@ -24,7 +24,7 @@ func (s *moveRig) keyAt(node topology.MemberNumber, name string) string {
 // awaitBlocked waits until n clients are blocked on c's node.
 func (s *moveRig) awaitBlocked(c *redis.Client, n int64) {
 	s.t.Helper()
-	s.eventually(fmt.Sprint(n, " blocked clients"), func() bool { return info(s.t, c, "blocked_clients") == n })
+	s.eventually(fmt.Sprint(n, " blocked clients"), func() bool { return infoInt(s.t, c, "blocked_clients") == n })
 }
 
 type popped struct {

@@ -303,7 +303,7 @@ func TestClusterWideInfo(t *testing.T) {
 			if got := section(c, "INFO", "stats")["keyspace_misses"]; got != "0" {
 				t.Errorf("%s misses after RESETSTAT", got)
 			}
-			if n := info(t, c, "total_commands_processed"); n > 20 {
+			if n := infoInt(t, c, "total_commands_processed"); n > 20 {
 				t.Errorf("%d commands after RESETSTAT", n)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -42,11 +42,11 @@ func (c *UsersConfig) apply(srv *session.Server) error {
 	if !c.isSet() {
 		return nil
 	}
-	return commands.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
+	return aclcmd.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
 		if err := c.load(d); err != nil {
 			return err
 		}
-		commands.LogSkippedRules(d)
+		aclcmd.LogSkippedRules(d)
 		return nil
 	})
 }
@@ -69,7 +69,7 @@ func (c *UsersConfig) reconcile(g *Gateway) error {
 	if !c.isSet() {
 		return nil
 	}
-	clusterUsers, own := commands.DraftUsers(g.Server)
+	clusterUsers, own := aclcmd.DraftUsers(g.Server)
 	if err := c.load(own); err != nil || own.File() == clusterUsers.File() {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c *UsersConfig) reconcile(g *Gateway) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), usersTimeout)
 	defer cancel()
-	if err := commands.ChangeUsers(ctx, g.Server, c.load); err != nil {
+	if err := aclcmd.ChangeUsers(ctx, g.Server, c.load); err != nil {
 		return fmt.Errorf("store the users from --user or --aclfile in the cluster: %w", err)
 	}
 	g.log.Warn("replaced the cluster's ACL users with this node's configured users")

@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/cmd/server"
 	"pgregory.net/rapid"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 // encodeCommand encodes a space-separated command as a RESP array.
@@ -23,12 +25,12 @@ func encodeCommand(line string) string {
 }
 
 // stream writes the pieces, followed by an end marker, and returns the raw replies up to and including the marker's.
-func (c *client) stream(pieces []string) string {
-	c.t.Helper()
+func stream(c *servertest.Client, pieces []string) string {
+	c.T.Helper()
 	const mark = "$8\r\nthat_all\r\n"
 	go func() { // write concurrently, because the node may stop reading until its output is consumed
 		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"), encodeCommand("ECHO that_all")) {
-			if _, err := io.WriteString(c.c, p); err != nil {
+			if _, err := io.WriteString(c.Conn, p); err != nil {
 				return // the reader reports the failure
 			}
 		}
@@ -36,10 +38,10 @@ func (c *client) stream(pieces []string) string {
 	var got []byte
 	buf := make([]byte, 64<<10)
 	for !strings.HasSuffix(string(got), mark) {
-		c.c.SetReadDeadline(time.Now().Add(testTimeout))
-		n, err := c.r.Read(buf)
+		c.Conn.SetReadDeadline(time.Now().Add(servertest.Timeout))
+		n, err := c.Reader.Read(buf)
 		if err != nil {
-			c.t.Fatalf("%v after reading %q", err, got)
+			c.T.Fatalf("%v after reading %q", err, got)
 		}
 		got = append(got, buf[:n]...)
 	}
@@ -48,8 +50,8 @@ func (c *client) stream(pieces []string) string {
 
 // Prefetching does not change the replies, regardless of the commands and of how the input is split.
 func TestPrefetchDoesNotChangeReplies(t *testing.T) {
-	plain := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
-	fetched := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
+	plain := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
+	fetched := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
 	lines := []string{
 		"SET KEY " + strings.Repeat("v", 100), "GET KEY", "GET KEY", "APPEND KEY x", "DEL KEY", "INCR KEY", "LPUSH l:KEY a b",
 		"LRANGE l:KEY 0 -1", "GETRANGE KEY 0", "GET", "NOSUCH KEY", "MGET KEY k1 k2", "MSET KEY 1 k3 2", "MULTI", "EXEC", "DISCARD",
@@ -71,10 +73,10 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
-		for _, c := range []*client{plain, fetched} {
-			c.stream([]string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
+		for _, c := range []*servertest.Client{plain, fetched} {
+			stream(c, []string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
 		}
-		if want, got := plain.stream(pieces), fetched.stream(pieces); got != want {
+		if want, got := stream(plain, pieces), stream(fetched, pieces); got != want {
 			t.Fatalf("input %q\ngot  %q\nwant %q", pieces, got, want)
 		}
 	})
@@ -82,15 +84,15 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 
 // When a command changes the parser's limits, the new limits apply to the following commands even with prefetching.
 func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
-	c := dial(t, startNode(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
+	c := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // exceeds the limit for unauthenticated clients
 	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) + encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
 		encodeCommand("GET a") + encodeCommand("SET a "+long)
-	if _, err := io.WriteString(c.c, keySlot); err != nil {
+	if _, err := io.WriteString(c.Conn, keySlot); err != nil {
 		t.Fatal(err)
 	}
-	c.c.SetReadDeadline(time.Now().Add(testTimeout))
-	got, err := io.ReadAll(c.r)
+	c.Conn.SetReadDeadline(time.Now().Add(servertest.Timeout))
+	got, err := io.ReadAll(c.Reader)
 	const refused = "-NOAUTH Authentication required.\r\n"
 	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused + "-ERR Protocol error: unauthenticated bulk length\r\n"
 	if string(got) != want {

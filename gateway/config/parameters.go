@@ -40,7 +40,6 @@ const (
 
 // These reasons are shared by several parameters.
 const (
-	reasonInMemory     = "this version keeps data in memory only"
 	reasonRedisFiles   = "it applies only to the way Redis writes and reads its files"
 	reasonOwnSnapshot  = "each downstream server immediately gets its own snapshot, through a temporary file"
 	reasonLazyFree     = "values are always freed incrementally"

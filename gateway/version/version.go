@@ -44,3 +44,9 @@ func describeBuild(build *debug.BuildInfo) string {
 	}
 	return text
 }
+
+// Redis is the Redis version that the node reports to clients.
+const Redis = "7.0.15"
+
+// First is Troupe's first version. COMMAND DOCS reports it as the version that introduced the TROUPE commands.
+const First = "0.1.0"

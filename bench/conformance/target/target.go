@@ -67,7 +67,7 @@ func Build() (string, error) { return buildPlain() }
 func BuildNext() (string, error) { return buildNext() }
 
 var (
-	buildNext   = sync.OnceValues(func() (string, error) { return build("troupe-next", "-tags", "next") })
+	buildNext   = sync.OnceValues(func() (string, error) { return build("troupe-next", "-tags", "nextversion") })
 	buildPlain  = sync.OnceValues(func() (string, error) { return build("troupe") })
 	buildShadow = sync.OnceValues(func() (string, error) { return build("troupe-shadow", "-tags", "shadow") })
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -151,7 +151,7 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 // pollNodes requests stats from every node that has no request outstanding.
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
-	w.storeReport(commands.NodeStats(w.srv, args))
+	w.storeReport(info.NodeStats(w.srv, args))
 	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
 		pending := w.pending[n]
@@ -231,7 +231,7 @@ func (w *watcher) gather(ctx context.Context, step, since int64, more ...string)
 	for _, word := range more {
 		args = append(args, []byte(word))
 	}
-	all := []stats.Node{*commands.NodeStats(w.srv, args)}
+	all := []stats.Node{*info.NodeStats(w.srv, args)}
 	responses := make(chan session.PeerReplies, 1)
 	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(a session.PeerReplies) { responses <- a })
 	select {

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
-	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
 )
@@ -56,19 +56,19 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 }
 
 func (c *collector) collect(s sink) {
-	began, info := time.Now(), commands.LocalInfo(c.srv)
+	began, fields := time.Now(), info.LocalFields(c.srv)
 	for _, m := range redisMetrics {
-		if v, ok := parseNumber(info[m.field]); ok {
+		if v, ok := parseNumber(fields[m.field]); ok {
 			s.emit(m.kind, "redis_"+m.name, m.help, v)
 		}
 	}
 	for _, m := range troupeMetrics {
-		if v, ok := parseNumber(info[m.field]); ok {
+		if v, ok := parseNumber(fields[m.field]); ok {
 			s.emit(m.kind, "troupe_"+m.name, m.help, v)
 		}
 	}
-	c.collectDerived(s, info)
-	for name, value := range info {
+	c.collectDerived(s, fields)
+	for name, value := range fields {
 		collectLabelled(s, name, value)
 	}
 	c.collectLatencies(s)
@@ -94,13 +94,13 @@ func parseNumber(text string) (v float64, ok bool) {
 }
 
 // collectDerived exports the metrics that combine several INFO fields or do not come from INFO.
-func (c *collector) collectDerived(s sink, info map[string]string) {
+func (c *collector) collectDerived(s sink, fields map[string]string) {
 	srv := c.srv
 	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(srv.Started.Unix()))
-	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or else the machine's memory", float64(commands.MemoryLimit(srv)))
-	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine", numberOrZero(info["total_system_memory"]))
-	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(info["maxclients"]))
-	s.emit(gauge, "redis_config_maxmemory", "The maxmemory setting", numberOrZero(info["maxmemory"]))
+	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or else the machine's memory", float64(info.MemoryLimit(srv)))
+	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine", numberOrZero(fields["total_system_memory"]))
+	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(fields["maxclients"]))
+	s.emit(gauge, "redis_config_maxmemory", "The maxmemory setting", numberOrZero(fields["maxmemory"]))
 	s.emit(gauge, "redis_slowlog_length", "Number of SLOWLOG entries", float64(srv.Metrics.SlowLog.Len()))
 	var last uint64
 	if l := srv.Metrics.SlowLog.Latest(1); len(l) > 0 {
@@ -108,9 +108,9 @@ func (c *collector) collectDerived(s sink, info map[string]string) {
 	}
 	s.emit(gauge, "redis_slowlog_last_id", "ID of the latest SLOWLOG entry", float64(last))
 	s.emit(gauge, "redis_instance_info", "Information about the node, as labels", 1,
-		"role", info["role"], "redis_version", info["redis_version"], "redis_build_id", info["redis_build_id"], "redis_mode", info["redis_mode"],
-		"os", info["os"], "maxmemory_policy", info["maxmemory_policy"], "tcp_port", strconv.Itoa(srv.Ports.Plain.Number), "run_id", info["run_id"],
-		"process_id", info["process_id"], "master_replid", info["master_replid"])
+		"role", fields["role"], "redis_version", fields["redis_version"], "redis_build_id", fields["redis_build_id"], "redis_mode", fields["redis_mode"],
+		"os", fields["os"], "maxmemory_policy", fields["maxmemory_policy"], "tcp_port", strconv.Itoa(srv.Ports.Plain.Number), "run_id", fields["run_id"],
+		"process_id", fields["process_id"], "master_replid", fields["master_replid"])
 	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version", runtime.Version())
 }
 

@@ -1,0 +1,170 @@
+package servertest
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// Timeout is how long a test waits for an expected event.
+const Timeout = 20 * time.Second
+
+// Start starts a node on a free port, after applying the given changes to its configuration.
+func Start(t *testing.T, change ...func(*server.Config)) *server.Gateway {
+	t.Helper()
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
+	cfg.EnableDebug = "yes"
+	cfg.ColdKeys = -1 // enables prefetching even with few keys
+	cfg.Logger = slog.New(slog.DiscardHandler)
+	for _, f := range change {
+		f(&cfg)
+	}
+	g, err := server.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g
+}
+
+// Client is a test connection. It renders replies compactly, as in +OK, :1, "bulk", nil, -ERR ... and [array elements].
+type Client struct {
+	T      *testing.T
+	Conn   net.Conn
+	Reader *bufio.Reader
+}
+
+// Dial connects to the plain port.
+func Dial(t *testing.T, g *server.Gateway) *Client {
+	t.Helper()
+	return DialAt(t, g.Addr())
+}
+
+func DialAt(t *testing.T, at net.Addr) *Client {
+	t.Helper()
+	c, err := net.Dial("tcp", at.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return &Client{t, c, bufio.NewReader(c)}
+}
+
+// Send sends a command given as space-separated arguments. A pair of single quotes stands for an empty argument.
+func (c *Client) Send(line string) {
+	c.T.Helper()
+	args := strings.Fields(line)
+	for i, w := range args {
+		if w == "''" {
+			args[i] = ""
+		}
+	}
+	c.SendArgs(args...)
+}
+
+func (c *Client) SendArgs(args ...string) {
+	c.T.Helper()
+	var b strings.Builder
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
+		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
+	}
+	if _, err := io.WriteString(c.Conn, b.String()); err != nil {
+		c.T.Fatalf("send: %v", err)
+	}
+}
+
+func (c *Client) Do(line string) string {
+	c.T.Helper()
+	c.Send(line)
+	return c.Read()
+}
+
+// Expect sends a command and checks that the reply equals want.
+func (c *Client) Expect(line, want string) {
+	c.T.Helper()
+	if got := c.Do(line); got != want {
+		c.T.Errorf("%s: got %s, want %s", line, got, want)
+	}
+}
+
+// Match sends a command and checks the reply against a regular expression.
+func (c *Client) Match(line, pattern string) {
+	c.T.Helper()
+	if got := c.Do(line); !regexp.MustCompile(pattern).MatchString(got) {
+		c.T.Errorf("%s: got %s, which does not match %s", line, got, pattern)
+	}
+}
+
+// Read reads one reply. It returns "closed" if the connection has closed.
+func (c *Client) Read() string {
+	c.T.Helper()
+	c.Conn.SetReadDeadline(time.Now().Add(Timeout))
+	line, err := c.Reader.ReadString('\n')
+	if err != nil {
+		if ne, ok := err.(net.Error); ok && ne.Timeout() {
+			c.T.Fatal("timed out waiting for a reply")
+		}
+		return "closed"
+	}
+	line = strings.TrimSuffix(line, "\r\n")
+	switch n, _ := strconv.Atoi(line[1:]); line[0] {
+	case '$', '=':
+		if n < 0 {
+			return "nil"
+		}
+		b := make([]byte, n+2)
+		if _, err := io.ReadFull(c.Reader, b); err != nil {
+			return "closed"
+		}
+		return strconv.Quote(string(b[:n]))
+	case '*', '~', '>', '%':
+		if n < 0 {
+			return "nil"
+		}
+		if line[0] == '%' {
+			n *= 2
+		}
+		parts := make([]string, n)
+		for i := range parts {
+			parts[i] = c.Read()
+		}
+		return "[" + strings.Join(parts, " ") + "]"
+	case '_':
+		return "nil"
+	}
+	return line
+}
+
+func (c *Client) ID() string {
+	c.T.Helper()
+	return strings.TrimPrefix(c.Do("CLIENT ID"), ":")
+}
+
+// Info returns the value of an INFO field.
+func (c *Client) Info(field string) string {
+	c.T.Helper()
+	for _, line := range strings.Split(c.Do("INFO everything"), `\r\n`) {
+		if value, ok := strings.CutPrefix(line, field+":"); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func (c *Client) ExpectInfo(field, want string) {
+	c.T.Helper()
+	if got := c.Info(field); got != want {
+		c.T.Errorf("INFO %s: %q, want %q", field, got, want)
+	}
+}

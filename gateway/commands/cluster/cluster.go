@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// clusterCommands lists CLUSTER and the related commands that cluster-mode clients send. Any node can execute any
+// command, so Troupe never replies with MOVED. Routing by slot only saves a client the hop through another node.
+var clusterCommands = requireClusterMode([]session.Command{
+	{Spec: &askingSpec, Run: clusterOK},
+	{Spec: &readonlySpec, Run: readOnlyHandler(true)},
+	{Spec: &readwriteSpec, Run: readOnlyHandler(false)},
+	{Spec: &clusterSpec},
+	{Spec: &clusterAddslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterAddslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterBumpepochSpec, Run: handler.RejectWith(errEpochs)},
+	{Spec: &clusterCountFailureReportsSpec, Run: clusterFailureReports},
+	{Spec: &clusterCountkeysinslotSpec, Run: programHandler(countKeysName)},
+	{Spec: &clusterDelslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterDelslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterFailoverSpec, Run: handler.RejectWith(errNoFailover)},
+	{Spec: &clusterFlushslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterForgetSpec, Run: clusterForget},
+	{Spec: &clusterGetkeysinslotSpec, Run: programHandler(getKeysName)},
+	{Spec: &clusterHelpSpec, Run: clusterHelp},
+	{Spec: &clusterInfoSpec, Run: clusterInfo},
+	{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
+	{Spec: &clusterLinksSpec, Run: clusterLinks},
+	{Spec: &clusterMeetSpec, Run: clusterMeet},
+	{Spec: &clusterMyidSpec, Run: clusterMyid},
+	{Spec: &clusterNodesSpec, Run: clusterNodes},
+	{Spec: &clusterReplicasSpec, Run: clusterReplicas},
+	{Spec: &clusterReplicateSpec, Run: handler.RejectWith(errNoReplication)},
+	{Spec: &clusterResetSpec, Run: handler.RejectWith(errNoReset)},
+	{Spec: &clusterSaveconfigSpec, Run: clusterOK},
+	{Spec: &clusterSetConfigEpochSpec, Run: handler.RejectWith(errEpochs)},
+	{Spec: &clusterSetslotSpec, Run: handler.RejectWith(errSlotsFixed)},
+	{Spec: &clusterShardsSpec, Run: clusterShards},
+	{Spec: &clusterSlavesSpec, Run: clusterReplicas},
+	{Spec: &clusterSlotsSpec, Run: clusterSlots},
+})
+
+const errNoCluster reply.Error = "ERR This instance has cluster support disabled"
+
+// requireClusterMode wraps the handlers so that, on a port that is not in cluster mode, they fail as they would on a
+// standalone Redis server.
+func requireClusterMode(commands []session.Command) []session.Command {
+	for i := range commands {
+		run := commands[i].Run
+		if run == nil { // a container command has no handler
+			continue
+		}
+		commands[i].Run = func(s *session.Session, r *session.LocalCall) {
+			if !s.Port.ClusterMode {
+				r.Out.Error(errNoCluster)
+				return
+			}
+			run(s, r)
+		}
+	}
+	return commands
+}
+
+// clusterPrograms lists the CLUSTER subcommands that read shards, which may be on any node.
+var clusterPrograms = []saga.Command{
+	{Spec: &countKeysSpec, Run: countKeysInSlot},
+	{Spec: &getKeysSpec, Run: getKeysInSlot},
+}
+
+const (
+	errInvalidSlot      reply.Error = "ERR Invalid slot"
+	errInvalidSlotCount reply.Error = "ERR Invalid slot or number of keys"
+	errForgetSelf       reply.Error = "ERR I tried hard but I can't forget myself..."
+)
+
+func errUnknownNode(arg []byte) reply.Error {
+	return reply.Error("ERR Unknown node " + handler.OneLine(arg))
+}
+
+var clusterHelpLines = []string{
+	"COUNT-FAILURE-REPORTS <node-id>",
+	"    Returns 1 if the node is marked as down, and 0 otherwise.",
+	"COUNTKEYSINSLOT <slot>",
+	"    Returns the number of keys in a slot, on whichever node serves it.",
+	"FORGET <node-id>",
+	"    Removes a node that is down and discards any data that only it held.",
+	"GETKEYSINSLOT <slot> <count>",
+	"    Lists keys in a slot, on whichever node serves it.",
+	"INFO",
+	"    Returns the cluster state and statistics.",
+	"KEYSLOT <key>",
+	"    Returns the slot of a key.",
+	"LINKS",
+	"    Lists the connections between this node and its peers.",
+	"MYID",
+	"    Returns the ID of this node.",
+	"NODES",
+	"    Lists all nodes and their slots, one node per line:",
+	"    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
+	"REPLICAS <node-id>",
+	"    Lists the in-sync replicas of a node. Each is also the master of its own slots.",
+	"SHARDS",
+	"    Lists the nodes and their slot ranges.",
+	"SLOTS",
+	"    Lists the slot ranges and the node that serves each.",
+	"ADDSLOTS, BUMPEPOCH, DELSLOTS, FAILOVER, MEET, REPLICATE, RESET, SETSLOT, ...",
+	"    Not supported: nodes join and shards move automatically. See TROUPE HELP and",
+	"    `troupe cluster --help`.",
+}
+
+func clusterHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, clusterHelpLines) }
+
+// clusterOK handles the commands that are no-ops in Troupe. Any node can read and write any key at any time, and the
+// catalog is persisted on every change.
+func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
+
+func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
+
+func clusterMyid(s *session.Session, r *session.LocalCall) {
+	r.Out.BulkString(newClusterView(s).me.ID)
+}
+
+// clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. NODES, SLOTS and SHARDS do not list replicas, because
+// clients assume that a node is either a master or a replica, and a Troupe node is both.
+func clusterReplicas(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	m := v.byID(r.Args[2])
+	if m == nil {
+		r.Out.Error(errUnknownNode(r.Args[2]))
+		return
+	}
+	inSync := v.topo.InSyncReplicas(m.Number)
+	r.Out.Array(len(inSync))
+	for _, c := range inSync {
+		_, lastSeen := v.linkState(c)
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, advertisedIP(s, c), advertisedPort(s, c), c.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
+	}
+}
+
+// clusterFailureReports implements CLUSTER COUNT-FAILURE-REPORTS. It reports the node's state in the catalog, which is
+// the only authority on failures.
+func clusterFailureReports(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	switch m := v.byID(r.Args[2]); {
+	case m == nil:
+		r.Out.Error(errUnknownNode(r.Args[2]))
+	case m.State == topology.Down:
+		r.Out.Int(1)
+	default:
+		r.Out.Int(0)
+	}
+}
+
+func clusterForget(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	switch m := v.byID(r.Args[2]); {
+	case m == nil:
+		r.Out.Error(errUnknownNode(r.Args[2]))
+	case m.Number == v.topo.Self:
+		r.Out.Error(errForgetSelf)
+	default:
+		removeNode(s, r, m, false)
+	}
+}
+
+// readOnlyHandler returns the handler for READONLY if on is true, and for READWRITE otherwise.
+func readOnlyHandler(on bool) func(*session.Session, *session.LocalCall) {
+	return func(s *session.Session, r *session.LocalCall) {
+		s.ReadOnly = on
+		r.Out.OK()
+	}
+}

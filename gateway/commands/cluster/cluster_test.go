@@ -1,0 +1,399 @@
+package cluster_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/commandtest"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// fakeCluster is a session.Cluster that records the operations requested of it.
+type fakeCluster struct {
+	mu       sync.Mutex
+	calls    []string
+	fail     error
+	links    []session.PeerLink
+	topology func() *topology.Topology
+	keys     map[topology.MemberNumber]int64
+}
+
+func (f *fakeCluster) record(format string, args ...any) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
+	return f.fail
+}
+
+// takeCalls returns the operations requested since its previous call.
+func (f *fakeCluster) takeCalls() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer func() { f.calls = nil }()
+	return strings.Join(f.calls, ", ")
+}
+
+// setKeyCounts sets the key counts that Status reports.
+func (f *fakeCluster) setKeyCounts(keys map[topology.MemberNumber]int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.keys = keys
+}
+
+// setError makes subsequent operations fail with err.
+func (f *fakeCluster) setError(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.fail = err
+}
+
+func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	st := session.StatusOf(f.topology())
+	for n, keys := range f.keys {
+		st.Node(n).Keys = keys
+	}
+	return st, f.fail
+}
+func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
+func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
+	return f.record("drain %d", n)
+}
+func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
+	return f.record("forget %d", n)
+}
+func (f *fakeCluster) Recover(context.Context) error { return f.record("recover") }
+func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
+	return f.record("move %d to %d", shard, to)
+}
+func (f *fakeCluster) Links() []session.PeerLink { return f.links }
+
+func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
+
+// clustered starts a node whose topology has three members: the node itself, which serves all requests in these tests,
+// a member that is up, and a member that is down.
+func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
+	g := servertest.Start(t)
+	topo := g.Server.Env.Topology
+	d := *topo.Load()
+	d.Epoch, d.ClusterID, d.ClusterName, d.Self, d.Leader = 40, id(9), "test", 1, 2
+	d.Voters = []topology.MemberNumber{1, 2, 3}
+	d.Members = nil
+	for i := 1; i <= 3; i++ {
+		d.Members = append(d.Members, topology.Member{
+			Number: topology.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z", Host: fmt.Sprint("10.0.0.", i),
+			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
+		})
+	}
+	d.Members[0].ClusterModePort, d.Members[1].ClusterModePort = 7001, 7002 // the third member has no cluster-mode port
+	d.Members[2].State = topology.Down
+	d.Assignments = []topology.Assignment{
+		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
+		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
+	}
+	topo.Advance(&d)
+	f := &fakeCluster{topology: topo.Load, links: []session.PeerLink{
+		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
+		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
+		{Peer: 3, Since: 13},
+	}}
+	g.Server.Cluster = f
+	g.Server.ClientCount() // acquires the server's mutex, which publishes the change to new sessions
+	return g, f
+}
+
+const (
+	nodesOfThree = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected 0-8191\n" +
+		"2222222222222222222222222222222222222222 10.0.0.2:7002@7947 master - 0 22 6 connected 8192-12287\n" +
+		"3333333333333333333333333333333333333333 10.0.0.3:6381@7948 master,fail - 0 0 4 disconnected 12288-16383\n"
+	infoOfThree = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\ncluster_slots_pfail:0\r\n" +
+		"cluster_slots_fail:4096\r\ncluster_known_nodes:3\r\ncluster_size:3\r\ncluster_current_epoch:40\r\ncluster_my_epoch:7\r\n" +
+		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\ntotal_cluster_links_buffer_limit_exceeded:0\r\n"
+)
+
+func TestClusterOfThree(t *testing.T) {
+	g, _ := clustered(t)
+	for _, proto := range []string{"2", "3"} {
+		c := servertest.DialAt(t, g.ClusterModeAddr())
+		c.Do("HELLO " + proto)
+		c.Expect("CLUSTER MYID", strconv.Quote(id(1)))
+		c.Expect("CLUSTER NODES", strconv.Quote(verbatim(proto, nodesOfThree)))
+		c.Expect("CLUSTER INFO", strconv.Quote(verbatim(proto, infoOfThree)))
+		c.Expect("CLUSTER SLOTS", "["+
+			`[:0 :8191 ["10.0.0.1" :7001 "`+id(1)+`" []]] `+
+			`[:8192 :12287 ["10.0.0.2" :7002 "`+id(2)+`" []]] `+
+			`[:12288 :16383 ["10.0.0.3" :6381 "`+id(3)+`" []]]]`)
+		c.Expect("CLUSTER SHARDS", "["+
+			shard(1, 7001, ":0 :8191", "online")+" "+shard(2, 7002, ":8192 :12287", "online")+" "+shard(3, 6381, ":12288 :16383", "fail")+"]")
+		link := func(direction string, since int, events string, allocated, used int) string {
+			return fmt.Sprintf(`["direction" %q "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d "send-buffer-used" :%d]`,
+				direction, id(2), since, events, allocated, used)
+		}
+		c.Expect("CLUSTER LINKS", "["+link("to", 11, "rw", 64, 5)+" "+link("from", 12, "r", 0, 0)+"]")
+		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+id(2), ":0")
+		c.Expect("CLUSTER COUNT-FAILURE-REPORTS "+id(3), ":1")
+		c.Expect("CLUSTER REPLICAS "+id(3), "[]")
+		c.Expect("CLUSTER SLAVES "+id(1), "[]")
+		c.Expect("CLUSTER SLAVES x", "-ERR Unknown node x")
+	}
+}
+
+// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the lowest
+// replica count of any primary.
+func TestReplicaCounts(t *testing.T) {
+	g, _ := clustered(t)
+	applyChange := func(change func(d *topology.Topology)) {
+		before := g.Server.Env.Topology.Load()
+		d := *before
+		d.Epoch++
+		d.Members, d.Assignments = slices.Clone(d.Members), slices.Clone(d.Assignments)
+		change(&d)
+		g.Server.Env.Topology.Advance(&d)
+		g.Server.TopologyChanged(before, &d)
+	}
+	applyChange(func(d *topology.Topology) {
+		d.ReplicationFactor = 2
+		for i := range d.Members {
+			d.Members[i].IncarnationID = topology.IncarnationID(i + 1)
+		}
+		d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
+		d.Members[1].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+	})
+	c, slots := servertest.Dial(t, g), servertest.DialAt(t, g.ClusterModeAddr())
+	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
+	slots.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
+	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,lag=0\\r\\n.*troupe_replicas_in_sync:1`)
+	slots.Expect("CLUSTER REPLICAS "+id(1), `["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
+	slots.Expect("WAIT 1 0", ":1")
+	c.Expect("WAIT 0 0", ":0")
+	c.Expect("WAIT 1 10", ":0") // the third node has no replica
+	c.Expect("CONFIG SET min-replicas-to-write 1", "+OK")
+	key := "key"
+	for i := 0; g.Server.Env.ShardOf([]byte(key)) > 1; i++ {
+		key = fmt.Sprint("key", i)
+	}
+	c.Expect("SET "+key+" v", "-NOREPLICAS Not enough good replicas to write.")
+	waiting := make(chan string)
+	go func() { waiting <- c.Do("WAIT 1 0") }()
+	for g.Server.Stats.Blocked.Load() == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	applyChange(func(d *topology.Topology) { d.Assignments[3].Primary = 1 })
+	if got := <-waiting; got != ":1" {
+		t.Errorf("WAIT: %s", got)
+	}
+	c.Expect("SET "+key+" v", "+OK")
+	applyChange(func(d *topology.Topology) { d.Assignments[3].UnderReplicated = true })
+	c.Expect("WAIT 1 10", ":0")
+}
+
+// verbatim returns a verbatim string in the form in which the test client displays it.
+func verbatim(proto, text string) string {
+	if proto == "3" {
+		return "txt:" + text
+	}
+	return text
+}
+
+func shard(n, port int, slots, health string) string {
+	return fmt.Sprintf(`["slots" [%s] "nodes" [["id" %q "port" :%d "ip" "10.0.0.%d" "endpoint" "10.0.0.%[4]d" `+
+		`"role" "master" "replication-offset" :0 "health" %[5]q]]]`, slots, id(n), port, n, health)
+}
+
+func TestClusterForget(t *testing.T) {
+	g, f := clustered(t)
+	c := servertest.DialAt(t, g.ClusterModeAddr())
+	c.Expect("CLUSTER FORGET x", "-ERR Unknown node x")
+	c.Expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
+	c.Match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be removed only when it is down")
+	c.Match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
+	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
+	c.Expect("CLUSTER FORGET "+id(3), "+OK")
+	c.Expect("MULTI", "+OK")
+	c.Expect("CLUSTER FORGET "+id(3), "+QUEUED")
+	c.Match("EXEC", "^\\[-ERR this command waits for the cluster's catalog, so it cannot run in a transaction")
+	if got := f.takeCalls(); got != "forget 3" {
+		t.Errorf("unexpected cluster operations: %s", got)
+	}
+}
+
+func TestTroupe(t *testing.T) {
+	g, f := clustered(t)
+	f.setKeyCounts(map[topology.MemberNumber]int64{3: 187497})
+	c := servertest.Dial(t, g)
+	for _, s := range [][3]string{ // command, reply pattern, expected cluster operation
+		{"TROUPE REBALANCE", ":3", "rebalance"},
+		{"TROUPE DRAIN node-2", `\+OK`, "drain 2"},
+		{"TROUPE DRAIN " + id(2), `\+OK`, "drain 2"},
+		{"TROUPE DRAIN 2222", `\+OK`, "drain 2"},
+		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
+		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
+		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot be drained", ""},
+		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES", ""},
+		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
+		{"TROUPE REMOVE node-3 yes", `\+OK`, "forget 3"},
+		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be removed only when it is down", ""},
+		{"TROUPE MOVE 0 node-2", `\+OK`, "move 0 to 2"},
+		{"TROUPE MOVE 0 node-1", `\+OK`, ""},
+		{"TROUPE MOVE 2 node-2", `\+OK`, "move 2 to 2"}, // cancels the move in progress
+		{"TROUPE MOVE 0 node-3", "-ERR node node-3 is down and cannot accept shards", ""},
+		{"TROUPE MOVE 3 node-1", "-ERR shard 3 cannot be moved because its node is down", ""},
+		{"TROUPE MOVE 4 node-1", "-ERR no such shard", ""},
+		{"TROUPE MOVE x node-1", "-ERR no such shard", ""},
+		{"TROUPE MOVE 1", `-ERR wrong number of arguments for 'troupe\|move' command`, ""},
+		{"TROUPE JUGGLE", "-ERR unknown subcommand 'JUGGLE'. Try TROUPE HELP.", ""},
+	} {
+		c.Match(s[0], "^"+s[1])
+		if got := f.takeCalls(); got != s[2] {
+			t.Errorf("%s: got cluster operations %q, want %q", s[0], got, s[2])
+		}
+	}
+	f.setError(errors.New("no leader\r\nyet"))
+	c.Expect("TROUPE REBALANCE", "-ERR no leader  yet")
+	f.setError(fmt.Errorf("propose: %w", context.DeadlineExceeded))
+	c.Match("TROUPE REBALANCE", "^-TRYAGAIN the cluster's catalog did not respond in time")
+	f.setError(nil)
+	c.Expect("PING", "+PONG")
+	c.Expect("MULTI", "+OK")
+	c.Match("TROUPE STATUS", "^-ERR Command not allowed inside a transaction")
+}
+
+// statusOf runs TROUPE STATUS and decodes its JSON reply.
+func statusOf(t *testing.T, c *servertest.Client) (st session.ClusterStatus) {
+	t.Helper()
+	text, err := strconv.Unquote(c.Do("TROUPE STATUS"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal([]byte(text), &st); err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return st
+}
+
+func TestTroupeStatus(t *testing.T) {
+	g, _ := clustered(t)
+	st := statusOf(t, servertest.Dial(t, g))
+	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 || len(st.Moves) != 1 {
+		t.Errorf("%+v", st)
+	}
+	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != session.Unknown {
+		t.Errorf("node 1: %+v", n)
+	}
+	if s := st.Shards[3]; s.Up || s.Primary != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 || s.LastSlot != 16383 {
+		t.Errorf("shard 3: %+v", s)
+	}
+	if m := st.Moves[0]; m.Shard != 2 || m.From != 2 || m.To != 1 || m.ID != 8 || m.KeysLeft != session.Unknown {
+		t.Errorf("move: %+v", m)
+	}
+}
+
+// An isolated node presents itself as a cluster of one, at the address that the client connected to.
+func TestClusterOfOne(t *testing.T) {
+	g := servertest.Start(t)
+	c := servertest.DialAt(t, g.ClusterModeAddr())
+	run, port := g.Server.RunID, g.ClusterModeAddr().Port
+	c.Expect("CLUSTER MYID", strconv.Quote(run))
+	c.Expect("CLUSTER NODES", strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", run, port)))
+	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, run))
+	c.Match("CLUSTER INFO", `^"cluster_state:ok\\r\\ncluster_slots_assigned:16384\\r\\ncluster_slots_ok:16384\\r\\n`)
+	c.Expect("CLUSTER LINKS", "[]")
+	for _, s := range []string{"READONLY", "READWRITE", "ASKING", "CLUSTER SAVECONFIG"} {
+		c.Expect(s, "+OK")
+	}
+	c.Match("TROUPE REBALANCE", "^-ERR this node is isolated")
+	c.Match("TROUPE DRAIN "+run, "^-ERR this node is isolated")
+	c.Do("SET a 1")
+	c.Do("SELECT 3")
+	c.Do("SET b 1")
+	st := statusOf(t, c)
+	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port || n.Keys != 2 || n.Shards != 4 {
+		t.Errorf("%+v", st.Nodes)
+	}
+	if at := g.Node.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
+		t.Errorf("shard %d: %+v", at, st.Shards[at])
+	}
+}
+
+func TestKeysInSlot(t *testing.T) {
+	g := servertest.Start(t)
+	c := servertest.DialAt(t, g.ClusterModeAddr())
+	keySlot := strconv.Itoa(int(slot.Of([]byte("foo"))))
+	c.Expect("CLUSTER KEYSLOT foo", ":"+keySlot)
+	c.Expect("CLUSTER KEYSLOT x{foo}", ":"+keySlot)
+	c.Expect("CLUSTER COUNTKEYSINSLOT "+keySlot, ":0")
+	c.Expect("CLUSTER GETKEYSINSLOT "+keySlot+" 10", "[]")
+	for _, k := range []string{"{foo}1", "{foo}2", "{foo}3", "bar"} {
+		c.Do("SET " + k + " v")
+	}
+	c.Expect("CLUSTER COUNTKEYSINSLOT "+keySlot, ":3")
+	c.Match("CLUSTER GETKEYSINSLOT "+keySlot+" 2", `^\["{foo}." "{foo}."\]$`)
+	c.Match("CLUSTER GETKEYSINSLOT "+keySlot+" 10", `^\["{foo}." "{foo}." "{foo}."\]$`)
+	c.Expect("CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot")
+	c.Expect("CLUSTER COUNTKEYSINSLOT -1", "-ERR Invalid slot")
+	c.Expect("CLUSTER COUNTKEYSINSLOT x", "-ERR value is not an integer or out of range")
+	c.Expect("CLUSTER GETKEYSINSLOT 16384 1", "-ERR Invalid slot or number of keys")
+	c.Expect("CLUSTER GETKEYSINSLOT 1 -1", "-ERR Invalid slot or number of keys")
+	c.Expect("CLUSTER GETKEYSINSLOT 1 x", "-ERR value is not an integer or out of range")
+	c.Expect("MULTI", "+OK")
+	c.Expect("SET {foo}4 v", "+QUEUED")
+	c.Expect("CLUSTER COUNTKEYSINSLOT "+keySlot, "+QUEUED")
+	c.Expect("EXEC", "[+OK :4]")
+}
+
+func TestUnsupportedClusterSubcommands(t *testing.T) {
+	g := servertest.Start(t)
+	c := servertest.DialAt(t, g.ClusterModeAddr())
+	for _, line := range []string{
+		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS", "MEET h 1",
+		"REPLICATE x", "RESET", "SET-CONFIG-EPOCH 1", "SETSLOT 1 STABLE",
+	} {
+		c.Match("CLUSTER "+line, "^-ERR .*`troupe ")
+	}
+	c.Expect("CLUSTER NOSUCH", "-ERR unknown subcommand 'NOSUCH'. Try CLUSTER HELP.")
+	c.Expect("CLUSTER", "-ERR wrong number of arguments for 'cluster' command")
+	c.Expect("CLUSTER NODES x", "-ERR wrong number of arguments for 'cluster|nodes' command")
+}
+
+// The COMMAND output for the cluster commands matches the output recorded from Redis.
+func TestClusterSpecsMatchRedis(t *testing.T) {
+	var specs []*command.Spec
+	subs := 0
+	for _, c := range commands.Commands {
+		switch c.Spec.Name {
+		case "cluster":
+			subs = len(c.Spec.Subs)
+			fallthrough
+		case "asking", "readonly", "readwrite":
+			specs = append(specs, c.Spec)
+		}
+	}
+	table, err := command.NewTable(specs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(specs) != 4 {
+		t.Errorf("got %d specs, want 4", len(specs))
+	}
+	commandtest.CompareRecorded(t, table, nil)
+	for _, want := range commandtest.Specs(t) {
+		if want.Name == "cluster" && len(want.Subs) != subs {
+			t.Errorf("CLUSTER has %d subcommands, but Redis has %d", subs, len(want.Subs))
+		}
+	}
+}

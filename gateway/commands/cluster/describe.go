@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// clusterInfo implements CLUSTER INFO from the perspective of this node's clients. The state is "fail" if this node has
+// lost quorum, because it then serves nothing, or if the primary of any slot is down or unreachable.
+func clusterInfo(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
+	for _, sp := range v.slotRanges() {
+		primary := v.topo.Member(sp.primary)
+		if primary == nil {
+			continue
+		}
+		n := sp.last - sp.first + 1
+		assigned += n
+		size[sp.primary] = true
+		switch {
+		case primary.State == topology.Down:
+			failed += n
+		case unreachable(s.Server, primary):
+			suspected += n
+		}
+	}
+	state := "ok"
+	if assigned < topology.SlotCount || failed+suspected > 0 || s.Server.Fenced() {
+		state = "fail"
+	}
+	r.Out.Verbatim("txt", fmt.Appendf(nil, "cluster_state:%s\r\n"+
+		"cluster_slots_assigned:%d\r\n"+
+		"cluster_slots_ok:%d\r\n"+
+		"cluster_slots_pfail:%d\r\n"+
+		"cluster_slots_fail:%d\r\n"+
+		"cluster_known_nodes:%d\r\n"+
+		"cluster_size:%d\r\n"+
+		"cluster_current_epoch:%d\r\n"+
+		"cluster_my_epoch:%d\r\n"+
+		"cluster_stats_messages_sent:0\r\n"+
+		"cluster_stats_messages_received:0\r\n"+
+		"total_cluster_links_buffer_limit_exceeded:0\r\n",
+		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch, v.epoch(v.topo.Self)))
+}
+
+// unreachable reports whether this node suspects another member of having failed, regardless of the member's state in
+// the catalog.
+func unreachable(srv *session.Server, m *topology.Member) bool {
+	return srv.PeerNet != nil && m.Number != srv.Env.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
+}
+
+// clusterNodes implements CLUSTER NODES. A shard that is being moved is listed under the node that currently serves it,
+// because a move does not require clients to behave differently.
+func clusterNodes(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	ranges := v.slotRanges()
+	var out []byte
+	for i := range v.members {
+		m := &v.members[i]
+		flags, link := "master", "connected"
+		var lastSeen int64
+		if m.Number == v.topo.Self {
+			flags = "myself,master"
+		} else {
+			var up bool
+			if up, lastSeen = v.linkState(m); !up {
+				link = "disconnected"
+			}
+		}
+		if m.State == topology.Down {
+			flags += ",fail"
+		} else if unreachable(s.Server, m) {
+			flags += ",fail?"
+		}
+		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, advertisedIP(s, m), advertisedPort(s, m), m.GossipPort); m.Announced.Hostname != "" {
+			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
+		}
+		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, lastSeen, v.epoch(m.Number), link)
+		for _, sp := range ranges {
+			if sp.primary != m.Number {
+				continue
+			}
+			if out = fmt.Appendf(out, " %d", sp.first); sp.last > sp.first {
+				out = fmt.Appendf(out, "-%d", sp.last)
+			}
+		}
+		out = append(out, '\n')
+	}
+	r.Out.Verbatim("txt", out)
+}
+
+// clusterSlots implements CLUSTER SLOTS. As in Redis, the slots of a node that is down are still listed under that
+// node. CLUSTER SHARDS and CLUSTER NODES report the failure.
+func clusterSlots(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	ranges := slices.DeleteFunc(v.slotRanges(), func(sp slotRange) bool { return v.member(sp.primary) == nil })
+	r.Out.Array(len(ranges))
+	for _, sp := range ranges {
+		m := v.member(sp.primary)
+		r.Out.Array(3)
+		r.Out.Int(int64(sp.first))
+		r.Out.Int(int64(sp.last))
+		writeSlotsNode(s, r.Out, m)
+	}
+}
+
+// clusterShards implements CLUSTER SHARDS. In Redis a "shard" is a master with its replicas and all its slots, so the
+// reply has one entry per node.
+func clusterShards(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	ranges := v.slotRanges()
+	r.Out.Array(len(v.members))
+	for i := range v.members {
+		m := &v.members[i]
+		var bounds []int
+		for _, sp := range ranges {
+			if sp.primary == m.Number {
+				bounds = append(bounds, sp.first, sp.last)
+			}
+		}
+		r.Out.Map(2)
+		r.Out.BulkString("slots")
+		r.Out.Array(len(bounds))
+		for _, b := range bounds {
+			r.Out.Int(int64(b))
+		}
+		r.Out.BulkString("nodes")
+		r.Out.Array(1)
+		writeShardNode(s, r.Out, m)
+	}
+}
+
+func writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
+	health := "online"
+	if m.State == topology.Down {
+		health = "fail"
+	}
+	hosts := []string{"ip", advertisedIP(s, m), "endpoint", advertisedEndpoint(s, m)}
+	if m.Announced.Hostname != "" {
+		hosts = append(hosts, "hostname", m.Announced.Hostname)
+	}
+	w.Map(5 + len(hosts)/2)
+	handler.WriteStrings(w, "id", m.ID, "port")
+	w.Int(int64(advertisedPort(s, m)))
+	handler.WriteStrings(w, hosts...)
+	handler.WriteStrings(w, "role", "master", "replication-offset")
+	w.Int(0)
+	w.BulkString("health")
+	w.BulkString(health)
+}
+
+func clusterLinks(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.PeerLink) bool { return !l.Up || v.member(l.Peer) == nil })
+	r.Out.Array(len(links))
+	for _, l := range links {
+		direction, events := "to", "r"
+		if l.Inbound {
+			direction = "from"
+		}
+		if l.Unsent > 0 {
+			events = "rw"
+		}
+		r.Out.Map(6)
+		r.Out.BulkString("direction")
+		r.Out.BulkString(direction)
+		r.Out.BulkString("node")
+		r.Out.BulkString(v.member(l.Peer).ID)
+		r.Out.BulkString("create-time")
+		r.Out.Int(l.Since)
+		r.Out.BulkString("events")
+		r.Out.BulkString(events)
+		r.Out.BulkString("send-buffer-allocated")
+		r.Out.Int(int64(l.Allocated))
+		r.Out.BulkString("send-buffer-used")
+		r.Out.Int(int64(l.Unsent))
+	}
+}
+
+// writeSlotsNode writes a node entry of CLUSTER SLOTS: the endpoint, port, ID and alternative addresses.
+func writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
+	endpoint := advertisedEndpoint(s, m)
+	if w.Array(4); endpoint == "" {
+		w.Null()
+	} else {
+		w.BulkString(endpoint)
+	}
+	w.Int(int64(advertisedPort(s, m)))
+	w.BulkString(m.ID)
+	var metadata []string
+	for _, pair := range [][]string{{"ip", advertisedIP(s, m)}, {"hostname", m.Announced.Hostname}} {
+		if pair[1] != "" && pair[1] != endpoint {
+			metadata = append(metadata, pair...)
+		}
+	}
+	w.Map(len(metadata) / 2)
+	handler.WriteStrings(w, metadata...)
+}

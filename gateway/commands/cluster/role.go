@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"strconv"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// In the terms of the Redis protocol, every node is the master of its own shards. Its replicas are the nodes that hold
+// an up-to-date replica of all of those shards, and a write is acknowledged once all of them have it. Those nodes are
+// masters too, and accept commands for any key. A downstream Redis server is reported as a replica of the node that it
+// is connected to. While the cluster imports from an upstream server, all nodes report themselves as replicas.
+
+var roleSpec = command.Spec{
+	Name:       "role",
+	Number:     390,
+	Group:      command.GroupServer,
+	Since:      "2.8.12",
+	Summary:    "Returns the node's replication role and its replicas",
+	Complexity: "O(1)",
+	Arity:      1,
+	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast,
+	ACL:        command.CatAdmin | command.CatDangerous,
+	Route:      command.RouteLocal,
+}
+
+func role(s *session.Session, r *session.LocalCall) {
+	if m := s.Server.Limits.Load().Upstream; m != nil {
+		r.Out.Array(5)
+		r.Out.BulkString("slave")
+		r.Out.BulkString(m.Host)
+		r.Out.Int(int64(m.Port))
+		r.Out.BulkString(string(m.EffectiveState(s.Server)))
+		r.Out.Int(s.Server.Importer.Offset())
+		return
+	}
+	last, committed := info.LogOffsets(s.Conn.Log())
+	downstream, _ := s.Server.Downstreams.Status()
+	_, last = info.ReportedStream(downstream, last)
+	inSync := inSyncReplicas(s)
+	r.Out.Array(3)
+	r.Out.BulkString("master")
+	r.Out.Int(last)
+	r.Out.Array(len(downstream) + len(inSync))
+	for _, c := range downstream {
+		r.Out.Array(3)
+		r.Out.BulkString(c.Host)
+		r.Out.BulkInt(int64(c.Port))
+		r.Out.BulkInt(c.Acked)
+	}
+	for _, m := range inSync {
+		r.Out.Array(3)
+		r.Out.BulkString(advertisedHost(s, m))
+		r.Out.BulkString(strconv.Itoa(advertisedPort(s, m)))
+		r.Out.BulkString(strconv.FormatInt(committed, 10))
+	}
+}
+
+// inSyncReplicas returns the members that hold an in-sync replica of all of this node's shards.
+func inSyncReplicas(s *session.Session) []*topology.Member {
+	d := s.Server.Env.Topology.Load()
+	return d.InSyncReplicas(d.Self)
+}

@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Every node responds to the queries that clients send to Redis Sentinel. It reports itself as the master under any
+// name, and the other nodes as Sentinels. A client whose node fails therefore asks another node and reconnects there.
+
+var sentinelSpec = command.Spec{
+	Name:       "sentinel",
+	Number:     522,
+	Group:      command.GroupServer,
+	Since:      "2.8.4",
+	Summary:    "Tells Sentinel-aware clients where to connect",
+	Complexity: "O(1)",
+	Arity:      -2,
+	Flags:      command.NoScript | command.Stale,
+	ACL:        command.CatConnection,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "subcommand", Type: command.ArgString},
+		{Name: "master-name", Type: command.ArgString, Optional: true},
+	},
+}
+
+const (
+	errNoQuorum   reply.Error = "NOQUORUM This node has lost quorum; try another node"
+	errNoSentinel reply.Error = "ERR nodes monitor each other, so there is no Sentinel to configure: see `troupe cluster status`"
+)
+
+var sentinelHelpLines = []string{
+	"GET-MASTER-ADDR-BY-NAME <name>",
+	"    Returns the address of this node for any name, because every node serves all keys.",
+	"MASTER <name>",
+	"    Describes this node.",
+	"MASTERS",
+	"    Describes this node, under the name set by sentinel-master-name.",
+	"REPLICAS <name>",
+	"    Returns an empty list, because all nodes are masters.",
+	"SENTINELS <name>",
+	"    Lists the other nodes.",
+	"CKQUORUM <name>",
+	"    Checks whether this node has quorum.",
+	"MYID",
+	"    Returns the ID of this node.",
+}
+
+func sentinel(s *session.Session, r *session.LocalCall) {
+	v, noArgs, named := newClusterView(s), len(r.Args) == 2, len(r.Args) == 3
+	switch arg := strings.ToLower(string(r.Args[1])); {
+	case noArgs && arg == "help":
+		handler.WriteHelp(r, sentinelHelpLines)
+	case noArgs && arg == "myid":
+		r.Out.BulkString(v.me.ID)
+	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, arg):
+		r.Out.Error(s.Server.Suggest(errNoSentinel))
+	case arg == "failover":
+		r.Out.Error(s.Server.Suggest(errNoFailover))
+	case s.Server.Fenced():
+		r.Out.Error(errNoQuorum)
+	case named && arg == "get-master-addr-by-name":
+		r.Out.Array(2)
+		handler.WriteStrings(r.Out, advertisedHost(s, v.me), strconv.Itoa(advertisedPort(s, v.me)))
+	case named && arg == "master":
+		v.writeMaster(s, r.Out, string(r.Args[2]))
+	case noArgs && arg == "masters":
+		r.Out.Array(1)
+		v.writeMaster(s, r.Out, s.Server.Config.Value("sentinel-master-name"))
+	case named && (arg == "replicas" || arg == "slaves"):
+		r.Out.Array(0)
+	case named && arg == "sentinels":
+		v.writeSentinels(s, r.Out)
+	case named && arg == "ckquorum":
+		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", 1+len(s.Server.Peers())))
+	default:
+		r.Out.Error(handler.ErrBadSubcommand("SENTINEL", r.Args[1]))
+	}
+}
+
+func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name string) {
+	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch", fmt.Sprint(v.epoch(v.me.Number)),
+		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum", fmt.Sprint(len(v.topo.Voters)/2+1))
+}
+
+func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
+	peers := slices.DeleteFunc(slices.Clone(v.members), func(m topology.Member) bool { return m.Number == v.me.Number })
+	w.Array(len(peers))
+	for i := range peers {
+		m, flags := &peers[i], "sentinel"
+		if m.State == topology.Down {
+			flags = "s_down,sentinel,disconnected"
+		}
+		writeInstance(s, w, m, m.ID, flags)
+	}
+}
+
+// writeInstance describes a member in the format that Sentinel uses for a server. more holds additional pairs of name
+// and value.
+func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, more ...string) {
+	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)), "runid", m.ID, "flags", flags}, more...)
+	w.Map(len(fields) / 2)
+	handler.WriteStrings(w, fields...)
+}

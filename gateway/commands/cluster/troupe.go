@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// troupeCommands lists the TROUPE subcommands, which the `troupe cluster` CLI sends to a node.
+var troupeCommands = []session.Command{
+	{Spec: &troupeSpec},
+	{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
+	{Spec: &troupeDrainSpec, Run: troupeDrain},
+	{Spec: &troupeRemoveSpec, Run: troupeRemove},
+	{Spec: &troupeHelpSpec, Run: troupeHelp},
+	{Spec: &troupeMoveSpec, Run: troupeMove},
+	{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
+	{Spec: &troupeRecoverSpec, Run: troupeRecover},
+	{Spec: &troupeStatusSpec, Run: troupeStatus},
+}
+
+var troupePrograms = []saga.Command{{Spec: &isolatedStatusSpec, Run: isolatedStatus}}
+
+var troupeHelpLines = []string{
+	"ACKNOWLEDGE-LOSS <id>",
+	"    Acknowledges the data loss with this ID and all earlier ones, so that STATUS no longer reports them.",
+	"DRAIN <node>",
+	"    Moves all shards off a node so that it can be stopped.",
+	"STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
+	"    Returns each node's statistics since <unix-time> as JSON, at a resolution of 1, 10 or 60 seconds.",
+	"    COMMANDS adds call counts since startup, LOG adds log lines, and NAMES adds memory use by key pattern.",
+	"    Hot keys are reported from <unix-time> to UNTIL (default: now) and are kept for 10 minutes.",
+	"REMOVE <node> [YES]",
+	"    Removes a node that is down. YES is required if this would lose keys.",
+	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
+	"    Runs a step of `troupe import` and returns the import status as JSON. START and FILES delete all keys.",
+	"    After FILES, send the contents of RDB and AOF files with DATA, and finish with an empty DATA.",
+	"MOVE <shard> <node>",
+	"    Moves a shard to another node while it continues to serve.",
+	"REBALANCE",
+	"    Spreads the shards evenly across the nodes. Returns the number of shards that will move.",
+	"RECOVER [YES]",
+	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
+	"STATUS",
+	"    Returns the status of nodes, shards and moves as JSON.",
+	"<node> is a node name, a node ID, a prefix of a node ID, or host:port.",
+}
+
+func troupeHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, troupeHelpLines) }
+
+const (
+	errIsolated      reply.Error = "ERR this node is isolated, so there is no other node to move shards to. Restart it without --isolated to let other nodes join"
+	errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a transaction or script"
+)
+
+// replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply concerns the
+// cluster, so it bypasses the output gate. When the replicas are down the node's log cannot commit, and that is exactly
+// when an operator needs a reply.
+func replyAsync(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
+	if r.Tx != nil {
+		r.Out.Error(errInTransaction)
+		return
+	}
+	respond := s.Postpone()
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), handler.CatalogTimeout)
+		defer cancel()
+		write, err := request(ctx)
+		if err != nil {
+			write = func(w *reply.Writer) { w.Error(handler.ClientError(s.Server, err)) }
+		}
+		respond(func(w *reply.Writer) {
+			s.Conn.SkipCommitWait()
+			write(w)
+		})
+	}()
+}
+
+// runClusterChange runs a cluster operation and replies with OK if it succeeds.
+func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, session.Cluster) error) {
+	c := s.Server.Cluster
+	if c == nil {
+		r.Out.Error(errIsolated)
+		return
+	}
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		return (*reply.Writer).OK, do(ctx, c)
+	})
+}

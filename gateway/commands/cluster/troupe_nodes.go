@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+func troupeDrain(s *session.Session, r *session.LocalCall) {
+	v := newClusterView(s)
+	m := v.memberFromArg(r, 2)
+	switch {
+	case m == nil:
+	case m.State == topology.Down:
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
+	default:
+		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
+	}
+}
+
+func troupeRemove(s *session.Session, r *session.LocalCall) {
+	confirmed := len(r.Args) == 4 && handler.ArgIs(r, 3, "yes")
+	if len(r.Args) > 3 && !confirmed {
+		r.Out.Error(reply.ErrSyntax)
+		return
+	}
+	v := newClusterView(s)
+	if m := v.memberFromArg(r, 2); m != nil {
+		removeNode(s, r, m, confirmed)
+	}
+}
+
+// removeNode removes a member from the cluster. The member must be down, and the client must have confirmed the removal
+// if it would lose keys.
+func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, confirmed bool) {
+	if m.State != topology.Down {
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
+		return
+	}
+	runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
+		if !confirmed {
+			if st, err := c.Status(ctx); err != nil {
+				return err
+			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.Keys != 0 && n.StoredAt == 0 {
+				return errUnconfirmedLoss(n)
+			}
+		}
+		return c.Remove(ctx, m.Number)
+	})
+}
+
+// errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
+func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
+	if n.StaleAt != 0 {
+		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
+	}
+	has := "had"
+	if n.OnDisk {
+		has = "has persisted"
+	}
+	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, has, formatKeyCount(n.Keys), n.Shards))
+}
+
+// troupeRecover implements TROUPE RECOVER. It discards the data of the missing nodes only if the client confirms with
+// YES.
+func troupeRecover(s *session.Session, r *session.LocalCall) {
+	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
+	if len(r.Args) > 2 && !confirmed {
+		r.Out.Error(reply.ErrSyntax)
+		return
+	}
+	c := s.Server.Recoverer()
+	if c == nil {
+		r.Out.Error(cmp.Or(s.Server.Loading(), errIsolated))
+		return
+	}
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		if !confirmed {
+			if st, err := c.Status(ctx); err != nil {
+				return nil, err
+			} else if m := st.Missing; m != nil && m.Shards > 0 {
+				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm", strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
+			}
+		}
+		return (*reply.Writer).OK, c.Recover(ctx)
+	})
+}
+
+// formatKeyCount formats a number of keys, which may be session.Unknown.
+func formatKeyCount(keys int64) string {
+	if keys == session.Unknown {
+		return "an unknown number of"
+	}
+	return strconv.FormatInt(keys, 10)
+}

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/admin"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+func troupeStatus(s *session.Session, r *session.LocalCall) {
+	c := s.Server.Recoverer()
+	switch reason := s.Server.Loading(); {
+	case c == nil && reason != "":
+		r.Out.Error(reason)
+		return
+	case c == nil:
+		handler.RunProgram(s, r, isolatedStatusName)
+		return
+	}
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		st, err := c.Status(ctx)
+		return func(w *reply.Writer) { writeStatus(w, st) }, err
+	})
+}
+
+func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
+	text, err := json.Marshal(st)
+	if err != nil {
+		w.Error(reply.ErrInternal) // not expected: Marshal accepts even invalid UTF-8
+		return
+	}
+	w.Bulk(text)
+}
+
+const isolatedStatusName = "~troupealone"
+
+// The internal command ~troupealone implements TROUPE STATUS on an isolated node, which holds all shards.
+var isolatedStatusSpec = command.Spec{
+	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
+	Flags: command.Internal, Route: command.RouteBroadcast,
+}
+
+func isolatedStatus(t *saga.Tx) {
+	s := t.Call.Local.(*session.Session)
+	v := newClusterView(s)
+	topo := *v.topo
+	topo.Members = v.members
+	st := session.StatusOf(&topo)
+	steps := t.Steps(t.Shards())
+	for i := range steps {
+		steps[i] = saga.Step{Cmd: t.Find(admin.StatsName), Args: t.Args[:1], Shard: i}
+	}
+	t.Do(steps)
+	node := st.Node(topo.Self)
+	node.Keys, node.Since, node.LastHeartbeat = 0, s.Server.Started.UnixMilli(), t.Call.Now
+	for i := range steps {
+		var f admin.Stats
+		f.AddReply(steps[i].Reply)
+		keys := int64(0)
+		for _, db := range f.DBs {
+			keys += db.Keys
+		}
+		st.Shards[i].Keys = keys
+		node.Keys += keys
+	}
+	writeStatus(t.Out, st)
+}

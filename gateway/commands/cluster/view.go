@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// clusterView is the topology as it is presented to a client of this node.
+type clusterView struct {
+	topo    *topology.Topology
+	members []topology.Member
+	me      *topology.Member // this node; points into members if the node is a member
+	links   []session.PeerLink
+}
+
+// newClusterView returns the view for a session. An isolated node's topology lacks the node's own ID and address, so
+// they are filled in here. The address is the one that the client connected to.
+func newClusterView(s *session.Session) clusterView {
+	v := clusterView{topo: s.Server.Env.Topology.Load()}
+	v.members = slices.Clone(v.topo.Members)
+	if c := s.Server.Cluster; c != nil {
+		v.links = c.Links()
+	}
+	if v.me = v.member(v.topo.Self); v.me == nil {
+		v.me = &topology.Member{Number: v.topo.Self}
+	}
+	if v.me.ID == "" {
+		v.me.ID = s.Server.RunID
+	}
+	if v.me.ClientPort == 0 {
+		v.me.ClientPort, v.me.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.ClusterMode.Number
+	}
+	if local, err := netip.ParseAddrPort(s.Conn.Local); v.me.Host == "" && err == nil {
+		v.me.Host = local.Addr().Unmap().String()
+	}
+	v.me.Announced = config.AnnouncedAddress(s.Server.Config)
+	return v
+}
+
+// member returns the member with this number, or nil if there is none.
+func (v *clusterView) member(n topology.MemberNumber) *topology.Member {
+	return v.findMember(func(m *topology.Member) bool { return m.Number == n })
+}
+
+// byID returns the member with this node ID, or nil if there is none.
+func (v *clusterView) byID(id []byte) *topology.Member {
+	return v.findMember(func(m *topology.Member) bool { return m.ID == string(id) })
+}
+
+func (v *clusterView) findMember(match func(*topology.Member) bool) *topology.Member {
+	for i := range v.members {
+		if match(&v.members[i]) {
+			return &v.members[i]
+		}
+	}
+	return nil
+}
+
+// resolve finds a member by name, ID, ID prefix or address. It returns nil if there is no match or the match is
+// ambiguous.
+func (v *clusterView) resolve(arg []byte) *topology.Member {
+	const shortest = 4 // minimum length of an ID prefix
+	w := string(arg)
+	var found []*topology.Member
+	for i := range v.members {
+		m := &v.members[i]
+		switch {
+		case m.ID == w || m.Name == w && w != "":
+			return m
+		case clientAddress(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w, len(w) >= shortest && strings.HasPrefix(m.ID, w):
+			found = append(found, m)
+		}
+	}
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}
+
+func clientAddress(m *topology.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
+
+// displayName returns the name by which messages refer to a member.
+func displayName(m *topology.Member) string {
+	switch {
+	case m.Name != "":
+		return m.Name
+	case m.Host != "":
+		return clientAddress(m)
+	}
+	return m.ID
+}
+
+// slotRange is a contiguous range of slots with the same primary.
+type slotRange struct {
+	first, last int
+	primary     topology.MemberNumber
+}
+
+// slotRanges returns the maximal slot ranges in slot order.
+func (v *clusterView) slotRanges() (list []slotRange) {
+	for i, p := range v.topo.Assignments {
+		first, count := topology.SlotRange(i, len(v.topo.Assignments))
+		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
+			list[n-1].last = first + count - 1
+			continue
+		}
+		list = append(list, slotRange{first, first + count - 1, p.Primary})
+	}
+	return list
+}
+
+// epoch returns the equivalent of a Redis node's configuration epoch. It is the highest epoch among the node's shards,
+// so it advances as the node is assigned shards.
+func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
+	for _, p := range v.topo.Assignments {
+		if p.Primary == n {
+			newest = max(newest, p.Epoch)
+		}
+	}
+	return newest
+}
+
+// linkState reports whether this node is connected to the member, and when it last received data from it, in Unix
+// milliseconds.
+func (v *clusterView) linkState(m *topology.Member) (up bool, lastSeen int64) {
+	for _, l := range v.links {
+		if l.Peer == m.Number {
+			up, lastSeen = up || l.Up, max(lastSeen, l.LastReceived)
+		}
+	}
+	return up, lastSeen
+}
+
+// memberFromArg returns the member that argument i identifies. If there is no unique match, it writes an error and
+// returns nil.
+func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *topology.Member {
+	m := v.resolve(r.Args[i])
+	if m == nil {
+		var known []string
+		for j := range v.members {
+			known = append(known, displayName(&v.members[j]))
+		}
+		const shown = 10 // maximum number of nodes listed in the error
+		if len(known) > shown {
+			known = append(known[:shown], "...")
+		}
+		r.Out.Error(reply.Error("ERR unknown or ambiguous node '" + handler.OneLine(r.Args[i]) + "': the known nodes are " + strings.Join(known, ", ")))
+	}
+	return m
+}

@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var waitSpec = command.Spec{
+	Name:       "wait",
+	Number:     391,
+	Group:      command.GroupGeneric,
+	Since:      "3.0.0",
+	Summary:    "Waits until this connection's writes have reached a number of replicas",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.NoScript,
+	ACL:        command.CatConnection,
+	Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"},
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "numreplicas", Type: command.ArgInteger},
+		{Name: "timeout", Type: command.ArgInteger},
+	},
+}
+
+var waitAOFSpec = command.Spec{
+	Name:       "waitaof",
+	Number:     480,
+	Group:      command.GroupGeneric,
+	Since:      "7.2.0",
+	Summary:    "Waits until this connection's writes have been synced to a number of disks",
+	Complexity: "O(1)",
+	Arity:      4,
+	Flags:      command.NoScript,
+	ACL:        command.CatConnection,
+	Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"},
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "numlocal", Type: command.ArgInteger},
+		{Name: "numreplicas", Type: command.ArgInteger},
+		{Name: "timeout", Type: command.ArgInteger},
+	},
+}
+
+// wait implements WAIT. Every in-sync replica already has this connection's writes, because the writes would not have
+// been acknowledged otherwise. On a port that represents the whole cluster, the count is the minimum over all keys. A
+// downstream Redis server connected to this node is counted once it has acknowledged the writes.
+func wait(s *session.Session, r *session.LocalCall) {
+	wanted, ok := handler.IntArg(r, 1, reply.ErrNotInteger)
+	if !ok {
+		return
+	}
+	ms, ok := handler.TimeoutArg(r, 2)
+	if !ok {
+		return
+	}
+	downstreamAcks := s.Server.Downstreams.Acknowledged()
+	count := func() int64 {
+		d := s.Server.Env.Topology.Load()
+		if s.Port.ClusterMode {
+			return int64(len(d.InSyncReplicas(d.Self)) + downstreamAcks())
+		}
+		return int64(d.FaultTolerance() + downstreamAcks())
+	}
+	r.WaitUntil(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
+		s.Conn.AwaitCommit() // the writes' own replies may have been suppressed by CLIENT REPLY
+		r.Out.Int(count())
+	})
+}
+
+const (
+	errNumLocal    reply.Error = "ERR value is out of range, value must between 0 and 1"
+	errNumReplicas reply.Error = "ERR value is out of range, must be positive"
+	errNoAOF       reply.Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
+)
+
+// parseWaitAOF parses the durability that WAITAOF waits for. On failure it writes an error and returns false.
+func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
+	local, localOK := num.ParseInt(r.Args[1])
+	numReplicas, replicasOK := num.ParseInt(r.Args[2])
+	switch {
+	case !localOK:
+		r.Out.Error(reply.ErrNotInteger)
+	case local < 0 || local > 1:
+		r.Out.Error(errNumLocal)
+	case !replicasOK || numReplicas < 0:
+		r.Out.Error(errNumReplicas)
+	default:
+		return recovery.Durability{Primaries: local == 1, Replicas: int(min(numReplicas, topology.MaxReplicationFactor))}, true
+	}
+	return wanted, false
+}
+
+// waitAOF implements WAITAOF. It reports whether the preceding writes are durable on the primaries of all keys, and on
+// how many replicas. It counts only durability that it has observed, so it reports none if it does not wait.
+func waitAOF(s *session.Session, r *session.LocalCall) {
+	wanted, ok := parseWaitAOF(r)
+	if !ok {
+		return
+	}
+	ms, ok := handler.TimeoutArg(r, 3)
+	if !ok {
+		return
+	}
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m topology.Member) bool { return m.DiskID == 0 && !m.Witness }) {
+		r.Out.Error(errNoAOF)
+		return
+	}
+	var reached recovery.Durability
+	poll := func() (recovery.Durability, bool) { return reached, wanted == reached }
+	if c, ok := s.Server.Cluster.(session.FlusherSource); ok {
+		poll = c.Flusher().Watch(wanted)
+	}
+	r.WaitUntil(s, func() (enough bool) {
+		reached, enough = poll()
+		return enough
+	}, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
+		local := int64(0)
+		if reached.Primaries {
+			local = 1
+		}
+		r.Out.Array(2)
+		r.Out.Int(local)
+		r.Out.Int(int64(reached.Replicas))
+	})
+}

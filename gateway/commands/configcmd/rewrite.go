@@ -1,0 +1,68 @@
+package configcmd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/commands/aclcmd"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// configRewrite implements CONFIG REWRITE for this node's file. It blocks the event loop on disk I/O only when it runs
+// inside a transaction.
+func configRewrite(s *session.Session, r *session.LocalCall) {
+	path := s.Server.Config.Value(config.ConfigFile)
+	rewrite := func() error {
+		return s.Server.Config.Rewrite(func(changes []conf.Change) error { return rewriteFile(s.Server, path, changes) })
+	}
+	respond := func(r *session.LocalCall, result any) {
+		if err, failed := result.(error); failed {
+			r.Out.Error(handler.ClientError(s.Server, fmt.Errorf("%s: %w", "Rewriting config file", err)))
+			return
+		}
+		r.Out.OK()
+	}
+	switch {
+	case path == "":
+		r.Out.Error(errNoConfigFile)
+	case r.Tx != nil:
+		respond(r, rewrite())
+	default:
+		r.Async(s, func(done func(any)) { go func() { done(rewrite()) }() }, respond)
+	}
+}
+
+func rewriteFile(srv *session.Server, path string, changes []conf.Change) error {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	// Secrets that were read from separate files are not written to the configuration file.
+	secrets := strings.Fields(srv.Config.Value(config.SecretsInFiles))
+	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
+	if users, draft := aclcmd.DraftUsers(srv); users.Epoch > 0 && srv.Config.Value("aclfile") == "" {
+		if err := draft.Load(path, users.File()); err != nil {
+			return fmt.Errorf("the saved users would not be loadable: %w", err)
+		}
+		c := conf.Change{Name: "user"}
+		for _, u := range users.All() {
+			c.Lines = append(c.Lines, strings.Split(u.Line(), " ")[1:])
+		}
+		changes = append(changes, c)
+	}
+	text, err := conf.Rewrite(path, changes)
+	if err != nil {
+		return err
+	}
+	return conf.ReplaceFile(path, text, info.Mode().Perm())
+}

@@ -1,0 +1,108 @@
+package connection
+
+import (
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+var clientSpec = command.Spec{
+	Name:       "client",
+	Number:     17,
+	Group:      command.GroupConnection,
+	Since:      "2.4.0",
+	Summary:    "Inspects and manages client connections",
+	Complexity: "Depends on the subcommand",
+	Arity:      -2,
+	Route:      command.RouteLocal,
+	Subs: []*command.Spec{
+		&tracking.CachingSpec,
+		&clientGetnameSpec,
+		&tracking.GetredirSpec,
+		&clientHelpSpec,
+		&clientIDSpec,
+		&clientInfoSpec,
+		&clientKillSpec,
+		&clientListSpec,
+		&clientNoEvictSpec,
+		&clientNoTouchSpec,
+		&clientPauseSpec,
+		&clientReplySpec,
+		&clientSetinfoSpec,
+		&clientSetnameSpec,
+		&tracking.TrackingSpec,
+		&tracking.TrackingInfoSpec,
+		&clientUnblockSpec,
+		&clientUnpauseSpec,
+	},
+}
+
+var clientHelpSpec = command.Spec{
+	Name:       "help",
+	Number:     19,
+	Group:      command.GroupConnection,
+	Since:      "5.0.0",
+	Summary:    "Describes the CLIENT subcommands",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      command.Loading | command.Stale,
+	ACL:        command.CatConnection,
+	Route:      command.RouteLocal,
+}
+
+var clientHelpLines = []string{
+	"CACHING (YES|NO)",
+	"    Sets whether the keys read by the next command are tracked.",
+	"GETNAME",
+	"    Returns the name of this connection.",
+	"GETREDIR",
+	"    Returns the ID of the client that receives this connection's invalidations.",
+	"ID",
+	"    Returns the ID of this connection.",
+	"INFO",
+	"    Describes this connection.",
+	"KILL <ip:port>",
+	"    Closes the connection from the given address.",
+	"KILL <option> <value> [<option> <value> [...]]",
+	"    Closes the connections that match all filters. The filters are:",
+	"    * ADDR <ip:port>",
+	"      Matches the client's address.",
+	"    * LADDR <ip:port>",
+	"      Matches the local address that the client connected to.",
+	"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+	"      Matches the client type.",
+	"    * USER <username>",
+	"      Matches the authenticated user.",
+	"    * SKIPME (YES|NO)",
+	"      Excludes the calling connection (default: yes).",
+	"LIST [options ...]",
+	"    Lists client connections, one per line. The filters are:",
+	"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+	"      Matches the client type.",
+	"    * ID <id> [<id> ...]",
+	"      Matches the given client IDs.",
+	"PAUSE <milliseconds> [WRITE|ALL]",
+	"    Pauses commands on all nodes: either all commands (default) or only those that may write.",
+	"REPLY (ON|OFF|SKIP)",
+	"    Turns replies to this connection on or off.",
+	"SETINFO (LIB-NAME|LIB-VER) <value>",
+	"    Sets the client library name or version of this connection.",
+	"SETNAME <name>",
+	"    Sets the name of this connection.",
+	"TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
+	"         [OPTIN] [OPTOUT] [NOLOOP]",
+	"    Turns invalidation messages for client-side caching on or off.",
+	"TRACKINGINFO",
+	"    Returns the tracking options of this connection.",
+	"UNBLOCK <clientid> [TIMEOUT|ERROR]",
+	"    Unblocks a client that is waiting in a blocking command.",
+	"UNPAUSE",
+	"    Resumes clients that were paused by CLIENT PAUSE.",
+	"NO-EVICT (ON|OFF)",
+	"    Exempts this connection from client eviction.",
+	"NO-TOUCH (ON|OFF)",
+	"    Stops this connection's commands, except TOUCH, from updating key access times.",
+}
+
+func clientHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, clientHelpLines) }

@@ -1,0 +1,323 @@
+package connection
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var clientInfoSpec = command.Spec{
+	Name:       "info",
+	Number:     21,
+	Group:      command.GroupConnection,
+	Since:      "6.2.0",
+	Summary:    "Describes this connection",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      command.NoScript | command.Loading | command.Stale,
+	ACL:        command.CatConnection,
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteLocal,
+}
+
+var clientListSpec = command.Spec{
+	Name:       "list",
+	Number:     23,
+	Group:      command.GroupConnection,
+	Since:      "2.4.0",
+	Summary:    "Lists client connections",
+	Complexity: "O(N), where N is the number of connections",
+	Arity:      -2,
+	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
+	ACL:        command.CatConnection,
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteLocal,
+	NodeScoped: true,
+	Args: []command.Arg{
+		{Name: "normal_master_replica_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true, Args: []command.Arg{
+			{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
+			{Name: "master", Type: command.ArgPureToken, Token: "MASTER"},
+			{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA"},
+			{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
+		}},
+		{Name: "id", Type: command.ArgBlock, Token: "ID", Since: "6.2.0", Optional: true, Args: []command.Arg{
+			{Name: "client-id", Type: command.ArgInteger, Multiple: true},
+		}},
+	},
+	History: []command.Change{
+		{Since: "2.8.12", What: "Shows `id`."},
+		{Since: "5.0.0", What: "Takes `TYPE`."},
+		{Since: "6.0.0", What: "Shows `user`."},
+		{Since: "6.2.0", What: "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; takes `ID`."},
+		{Since: "7.0.0", What: "Shows `resp`, `multi-mem`, `rbs` and `rbp`."},
+		{Since: "7.0.3", What: "Shows `ssub`."},
+	},
+}
+
+const errClientID reply.Error = "ERR Invalid client ID"
+
+func clientInfo(s *session.Session, r *session.LocalCall) {
+	s.UpdateInfo(0)
+	r.Out.Verbatim("txt", appendClientLine(nil, s, r, time.Now()))
+}
+
+func clientList(s *session.Session, r *session.LocalCall) {
+	wanted, err := parseListFilter(r.Args)
+	if err != "" {
+		r.Out.Error(err)
+		return
+	}
+	input := s.InputBytes() // saved now, because the reply may be written in a later iteration
+	peers := s.Server.Peers()
+	// A fenced node has lost quorum, so it lists only its own clients.
+	if s.Port.NodeScoped(r.Cmd) || s.Server.Fenced() {
+		peers = nil
+	}
+	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients cannot be listed"))
+			return
+		}
+		s.UpdateInfo(input)
+		buf := listBuffers.Get().(*[]byte)
+		defer listBuffers.Put(buf)
+		lines, text := wanted.lines((*buf)[:0], s.Server, r)
+		*buf = text
+		if len(a) == 0 && wanted.ids == nil {
+			r.Out.Verbatim("txt", text)
+			return
+		}
+		a.Each(func(_ topology.MemberNumber, v reply.Value) { lines = append(lines, parseClientLines(v.Bulk)...) })
+		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
+		if joined, ok := wanted.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
+			r.Out.Verbatim("txt", joined)
+		} else {
+			r.Out.Error(reply.ErrTooLarge)
+		}
+	})
+}
+
+func clientListForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	wanted, err := parseListFilter(args)
+	if err != "" {
+		w.Error(err)
+		return
+	}
+	_, text := wanted.lines(nil, srv, nil)
+	w.Bulk(text)
+}
+
+// listFilter selects the clients that CLIENT LIST returns: all of them, those of one type, or those with the given IDs.
+type listFilter struct {
+	kind string
+	ids  []int64 // in argument order, including duplicates
+}
+
+func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
+	switch {
+	case len(args) == 2:
+	case len(args) == 4 && handler.EqualFold(args[2], "type"):
+		l.kind, err = parseClientType(args[3])
+	case len(args) > 3 && handler.EqualFold(args[2], "id"):
+		for _, arg := range args[3:] {
+			id, ok := num.ParseInt(arg)
+			if !ok {
+				return l, errClientID
+			}
+			l.ids = append(l.ids, id)
+		}
+	default:
+		err = reply.ErrSyntax
+	}
+	return l, err
+}
+
+// clientLine is one line of CLIENT LIST output.
+type clientLine struct {
+	id   int64
+	text []byte
+}
+
+// listBuffers pools the buffers for CLIENT LIST output, which can be large.
+var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// lines appends a line to text for each matching client on this node, in ID order. It returns the individual lines and
+// the extended text.
+func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, all []byte) {
+	named := map[int64]bool{}
+	for _, id := range l.ids {
+		named[id] = true
+	}
+	clients, now := srv.Clients(), time.Now()
+	text = slices.Grow(text, typicalLineBytes*len(clients))
+	lines = make([]clientLine, 0, len(clients))
+	for _, c := range clients {
+		if (l.kind == "" || clientType(c) == l.kind) && (l.ids == nil || named[int64(c.ID)]) {
+			from := len(text)
+			text = appendClientLine(text, c, r, now)
+			lines = append(lines, clientLine{int64(c.ID), text[from:]})
+		}
+	}
+	return lines, text
+}
+
+// typicalLineBytes is the space preallocated for each client's line.
+const typicalLineBytes = 400
+
+// parseClientLines splits a peer's CLIENT LIST output into lines. Each line starts with "id=".
+func parseClientLines(text []byte) (lines []clientLine) {
+	for line := range bytes.Lines(text) {
+		id, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte("id=")), []byte(" "))
+		lines = append(lines, clientLine{handler.ParseValidatedInt(id), line})
+	}
+	return lines
+}
+
+// join concatenates lines, which must be sorted by ID, in the order that the client requested. It returns false if
+// repeated IDs make the output longer than limit bytes.
+func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
+	if l.ids == nil {
+		for i := range lines {
+			out = append(out, lines[i].text...)
+		}
+		return out, true
+	}
+	for _, id := range l.ids {
+		if len(out) > limit {
+			return nil, false
+		}
+		i, ok := slices.BinarySearchFunc(lines, id, func(l clientLine, id int64) int { return cmp.Compare(l.id, id) })
+		if ok {
+			out = append(out, lines[i].text...)
+		}
+	}
+	return out, true
+}
+
+// These are the client types of CLIENT LIST and CLIENT KILL.
+const (
+	typeNormal = "normal"
+	typePubSub = "pubsub"
+	typeSlave  = "slave"
+	typeMaster = "master"
+)
+
+func parseClientType(arg []byte) (string, reply.Error) {
+	for _, kind := range []string{typeNormal, typePubSub, typeSlave, typeMaster} {
+		if handler.EqualFold(arg, kind) {
+			return kind, ""
+		}
+	}
+	if handler.EqualFold(arg, "replica") {
+		return typeSlave, ""
+	}
+	return "", reply.Error("ERR Unknown client type '" + handler.OneLine(arg) + "'")
+}
+
+func clientType(c *session.Session) string {
+	switch i := c.Info(); {
+	case i.Link.Is(session.RoleDownstream):
+		return typeSlave
+	case i.Link.Is(session.RoleUpstream):
+		return typeMaster
+	case i.Subs > 0:
+		return typePubSub
+	}
+	return typeNormal
+}
+
+// appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if a peer made the request.
+// Only buffers that the client owns are counted, and a client owns none between commands.
+func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
+	i := c.Info()
+	queued := i.Queued
+	if r != nil && r.Tx != nil && len(r.Tx.Call.Queue) > 0 && r.Tx.Call.Local == c {
+		queued = len(r.Tx.Call.Queue)
+	}
+	number := func(name string, n int64) {
+		dst = append(dst, ' ')
+		dst = append(dst, name...)
+		dst = strconv.AppendInt(append(dst, '='), n, 10)
+	}
+	text := func(name, value string) {
+		dst = append(dst, ' ')
+		dst = append(append(append(dst, name...), '='), value...)
+	}
+	dst = strconv.AppendUint(append(dst, "id="...), c.ID, 10)
+	text("addr", c.Conn.Remote)
+	text("laddr", c.Conn.Local)
+	number("fd", int64(c.Conn.FD()))
+	text("name", i.Name)
+	number("age", int64(now.Sub(i.Since)/time.Second))
+	number("idle", max(0, now.UnixMilli()-i.LastActive)/1000)
+	text("flags", clientFlags(i, queued, c.Conn.IsUnix()))
+	number("db", int64(i.DB))
+	number("sub", int64(i.SubKinds[0]))
+	number("psub", int64(i.SubKinds[1]))
+	number("ssub", int64(i.SubKinds[2]))
+	number("multi", int64(queued))
+	number("qbuf", int64(i.Unread+i.LargeArgReceived))
+	number("qbuf-free", int64(i.LargeArgSize-i.LargeArgReceived))
+	number("argv-mem", int64(i.ArgBytes))
+	number("multi-mem", int64(i.QueuedBytes))
+	number("rbs", int64(i.Unsent))
+	number("rbp", int64(i.Unsent))
+	number("obl", 0)
+	number("oll", int64(min(i.Unsent, 1)))
+	number("omem", int64(i.Unsent))
+	number("tot-mem", i.Bytes())
+	text("events", clientEvents(i))
+	text("cmd", i.Command)
+	text("user", i.User.Name)
+	number("redir", tracking.RedirectID(i.Tracking))
+	number("resp", int64(i.Proto))
+	if i.Library != [2]string{} { // omitted when unset, because Redis 7.0 does not have these fields
+		text("lib-name", i.Library[0])
+		text("lib-ver", i.Library[1])
+	}
+	return append(dst, '\n')
+}
+
+func clientFlags(i session.ClientInfo, queued int, unix bool) string {
+	var b strings.Builder
+	t := i.Tracking
+	for _, f := range []struct {
+		holds bool
+		flag  byte
+	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleUpstream), 'M'},
+		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
+		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
+		if f.holds {
+			b.WriteByte(f.flag)
+		}
+	}
+	if b.Len() == 0 {
+		return "N"
+	}
+	return b.String()
+}
+
+func clientEvents(i session.ClientInfo) string {
+	if i.Unsent > 0 {
+		return "rw"
+	}
+	return "r"
+}
+
+// DescribeClient returns a client's CLIENT LIST line without the trailing newline.
+func DescribeClient(c *session.Session) string {
+	return strings.TrimSuffix(string(appendClientLine(nil, c, nil, time.Now())), "\n")
+}

@@ -1,0 +1,204 @@
+package connection_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
+)
+
+func TestClientNames(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("CLIENT GETNAME", "nil")
+	c.Expect("CLIENT SETNAME me", "+OK")
+	c.Expect("CLIENT GETNAME", `"me"`)
+	c.SendArgs("CLIENT", "SETNAME", "not me")
+	if got := c.Read(); got != "-ERR Client names cannot contain spaces, newlines or special characters." {
+		t.Error(got)
+	}
+	c.Expect("CLIENT SETNAME ''", "+OK")
+	c.Expect("CLIENT GETNAME", "nil")
+}
+
+func TestClientListAndInfo(t *testing.T) {
+	g := servertest.Start(t)
+	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	c.Expect("SELECT 3", "+OK")
+	c.Match("CLIENT INFO", `^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
+		`multi=-1 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\d+ events=r cmd=client\|info user=default redir=-1 resp=2\\n"$`)
+	other.Expect("MULTI", "+OK")
+	other.Expect("SET key value", "+QUEUED")
+	c.Match("CLIENT LIST ID "+lookupID(other, c), `flags=x db=0 .* multi=1 .* multi-mem=11 .* obl=0 .* events=r cmd=set `)
+	c.Match("CLIENT LIST", `^"id=.*cmd=client\|list.*\\nid=.*\\n"$|^"id=.*\\nid=.*cmd=client\|list.*\\n"$`)
+	c.Expect("CLIENT LIST TYPE pubsub", `""`)
+	c.Expect("CLIENT LIST ID 0", `""`)
+	c.Expect("CLIENT LIST ID x", "-ERR Invalid client ID")
+	c.Expect("CLIENT LIST TYPE x", "-ERR Unknown client type 'x'")
+	c.Expect("CLIENT LIST x", "-ERR syntax error")
+}
+
+// lookupID returns the client's ID by running CLIENT LIST on another connection, so that nothing is sent on this one.
+func lookupID(c *servertest.Client, by *servertest.Client) string {
+	c.T.Helper()
+	for _, line := range strings.Split(by.Do("CLIENT LIST"), `\n`) {
+		if strings.Contains(line, "addr="+c.Conn.LocalAddr().String()+" ") {
+			return strings.TrimPrefix(strings.Trim(strings.Fields(line)[0], `"`), "id=")
+		}
+	}
+	c.T.Fatal("client not found in CLIENT LIST")
+	return ""
+}
+
+func TestClientKill(t *testing.T) {
+	g := servertest.Start(t)
+	c := servertest.Dial(t, g)
+	for range 4 { // covers both event loops
+		victim := servertest.Dial(t, g)
+		id := victim.ID()
+		c.Expect("CLIENT KILL ID "+id, ":1")
+		c.Expect("CLIENT LIST ID "+id, `""`)
+		c.Expect("CLIENT KILL ID "+id, ":0")
+		if got := victim.Read(); got != "closed" {
+			t.Error(got)
+		}
+	}
+	victim := servertest.Dial(t, g)
+	victim.Do("PING")
+	c.Expect("CLIENT KILL "+victim.Conn.LocalAddr().String(), "+OK")
+	c.Expect("CLIENT KILL 127.0.0.1:1", "-ERR No such client")
+	c.Expect("CLIENT KILL ID 0", "-ERR client-id should be greater than 0")
+	c.Expect("CLIENT KILL USER nobody", "-ERR No such user 'nobody'")
+	c.Expect("CLIENT KILL TYPE x", "-ERR Unknown client type 'x'")
+	c.Expect("CLIENT KILL ID", "-ERR No such client") // parsed as the legacy form, with "ID" as the address
+	c.Expect("CLIENT KILL ID 1 SKIPME", "-ERR syntax error")
+	me := c.ID()
+	c.Expect("CLIENT KILL ID "+me, ":0")
+	c.Expect("CLIENT KILL ID "+me+" SKIPME no", ":1")
+	if got := c.Read(); got != "closed" {
+		t.Error(got)
+	}
+	for g.Server.ClientCount() > 0 { // the last client is removed just after its connection closes
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestClientReply(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	for _, line := range []string{
+		// None of these gets a reply.
+		"CLIENT REPLY OFF", "SET k v", "BOGUS", "CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "EXEC",
+		"CLIENT REPLY ON", "GET k",
+		"CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "GET k",
+		"CLIENT REPLY SKIP", "CLIENT REPLY SKIP", "ECHO no", "ECHO yes",
+		"CLIENT REPLY SKIP", "CLIENT REPLY ON",
+	} {
+		c.Send(line)
+	}
+	for i, want := range []string{"+OK", `"v"`, `"v"`, `"yes"`, "+OK"} {
+		if got := c.Read(); got != want {
+			t.Errorf("reply %d: %s, want %s", i, got, want)
+		}
+	}
+	c.Expect("CLIENT REPLY x", "-ERR syntax error")
+}
+
+func TestClientUnblock(t *testing.T) {
+	g := servertest.Start(t)
+	c := servertest.Dial(t, g)
+	for _, withError := range []bool{false, true, false, true} { // covers both event loops
+		blocked := servertest.Dial(t, g)
+		id := blocked.ID()
+		blocked.Send("BLPOP nothing 0")
+		for !strings.Contains(c.Do("CLIENT LIST ID "+id), "flags=b ") {
+			time.Sleep(time.Millisecond)
+		}
+		if withError {
+			c.Expect("CLIENT UNBLOCK "+id+" ERROR", ":1")
+			if got := blocked.Read(); got != "-UNBLOCKED client unblocked via CLIENT UNBLOCK" {
+				t.Error(got)
+			}
+		} else {
+			c.Expect("CLIENT UNBLOCK "+id, ":1")
+			if got := blocked.Read(); got != "nil" {
+				t.Error(got)
+			}
+		}
+		blocked.Expect("PING", "+PONG")
+		c.Expect("CLIENT UNBLOCK "+id, ":0")
+	}
+	c.Expect("CLIENT UNBLOCK x", "-ERR value is not an integer or out of range")
+	c.Expect("CLIENT UNBLOCK 1 x", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+}
+
+func TestIdleClientsAreClosed(t *testing.T) {
+	g := servertest.Start(t)
+	idle, blocked, c := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	idle.Expect("PING", "+PONG")
+	blocked.Send("BLPOP nothing 0")
+	for !strings.Contains(c.Do("CLIENT LIST"), "flags=b ") {
+		time.Sleep(time.Millisecond)
+	}
+	later := time.Now().Add(time.Hour).UnixMilli()
+	g.Server.ReapIdle(later)
+	idle.Expect("PING", "+PONG") // the default timeout of 0 disables reaping
+	c.Expect("CONFIG SET timeout 600", "+OK")
+	g.Server.ReapIdle(time.Now().UnixMilli())
+	idle.Expect("PING", "+PONG")
+	g.Server.ReapIdle(later)
+	if got := idle.Read(); got != "closed" {
+		t.Error(got)
+	}
+	servertest.Dial(t, g).Expect("LPUSH nothing x", ":1")
+	if got := blocked.Read(); got != `["nothing" "x"]` {
+		t.Error(got)
+	}
+}
+
+func TestOutputLimitClosesAClient(t *testing.T) {
+	g := servertest.Start(t, func(c *server.Config) { c.Loops = 1 })
+	c, greedy := servertest.Dial(t, g), servertest.Dial(t, g)
+	c.SendArgs("SET", "big", strings.Repeat("x", 100_000))
+	c.Read()
+	c.SendArgs("CONFIG", "SET", "client-output-buffer-limit", "normal 50000 0 0")
+	c.Read()
+	greedy.Expect("GET big", "closed")
+	c.Match("INFO stats", `client_output_buffer_limit_disconnections:1\\r`)
+}
+
+func TestClientSetinfo(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	if line := c.Do("CLIENT INFO"); strings.Contains(line, "lib-name") {
+		t.Errorf("CLIENT INFO shows a library before CLIENT SETINFO: %s", line)
+	}
+	c.Expect("CLIENT SETINFO lib-name redis-py(x)", "+OK")
+	c.Expect("CLIENT SETINFO LIB-VER 5.0", "+OK")
+	c.Expect("RESET", "+RESET")
+	c.Match("CLIENT INFO", ` lib-name=redis-py\(x\) lib-ver=5.0\\n`)
+	c.Expect("CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'")
+	c.SendArgs("CLIENT", "SETINFO", "lib-ver", "a b")
+	if got := c.Read(); got != "-ERR lib-ver cannot contain spaces, newlines or special characters." {
+		t.Error(got)
+	}
+}
+
+// CLIENT PAUSE also holds a command with a large argument, which is read by a separate code path.
+func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
+	g := servertest.Start(t)
+	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	other.Expect("SET k 1", "+OK")
+	c.Expect("CLIENT PAUSE 100000 WRITE", "+OK")
+	other.Send("SET k " + strings.Repeat("x", 100000))
+	other.Send("STRLEN k")
+	for !strings.Contains(c.Do("INFO clients"), "blocked_clients:1") {
+		time.Sleep(time.Millisecond)
+	}
+	c.Expect("GET k", `"1"`)
+	c.Expect("CLIENT UNPAUSE", "+OK")
+	for _, want := range []string{"+OK", ":100000"} {
+		if got := other.Read(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,2 @@
+// Package debug implements the DEBUG command.
+package debug

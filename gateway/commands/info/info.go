@@ -1,0 +1,297 @@
+package info
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/admin"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+var infoSpec = command.Spec{
+	Name:       "info",
+	Number:     119,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Returns server information and statistics, by section",
+	Complexity: "O(1)",
+	Arity:      -1,
+	Flags:      command.Loading | command.Stale,
+	ACL:        command.CatDangerous,
+	Tips:       []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "section", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+	History: []command.Change{
+		{Since: "7.0.0", What: "Takes multiple sections."},
+	},
+}
+
+// These are the names of the saga programs that INFO uses.
+const (
+	infoAllName     = "~info"
+	infoNodeName    = "~infonode"
+	infoPartialName = "~infosome"
+)
+
+// The internal command ~info <totals> [<section> ...] implements INFO by reading all shards at one point in time.
+// ~infosome is used when some shards are unavailable, and reads the remaining ones individually. ~infonode reads only
+// this node's shards, and is used on the cluster-mode port.
+var (
+	infoAllSpec = command.Spec{
+		Name: infoAllName, Number: 284, Group: command.GroupServer, Arity: -2,
+		Flags: command.Internal, Route: command.RouteBroadcast,
+	}
+	infoNodeSpec = command.Spec{
+		Name: infoNodeName, Number: 319, Group: command.GroupServer, Arity: -2,
+		Flags: command.Internal, Route: command.RouteBroadcast, NodeScoped: true,
+	}
+	infoPartialSpec = command.Spec{
+		Name: infoPartialName, Number: 285, Group: command.GroupServer, Arity: -2,
+		Flags: command.Internal, Route: command.RouteSaga,
+	}
+)
+
+// typicalInfoBytes is the space preallocated for the output of INFO without arguments.
+const typicalInfoBytes = 5 << 10
+
+// infoReport holds the inputs and output of one INFO command.
+type infoReport struct {
+	srv          *session.Server
+	port         *session.Port  // the port that received the command
+	log          *changelog.Log // this node's log, or nil if it is not in use
+	clusterStats admin.Stats    // sum over all shards
+	portStats    admin.Stats    // nodeStats on the cluster-mode port, and clusterStats otherwise
+	nodeStats    admin.Stats    // sum over this node's shards
+	shardsDown   int            // number of shards that could not be queried
+	totals       totals
+	out          []byte
+}
+
+// keyCounters returns the cumulative key counters: those of the node on the cluster-mode port, and those of the cluster
+// otherwise.
+func (w *infoReport) keyCounters() keyspace.Counters {
+	history := &w.srv.Memory.ClusterHistory
+	if w.port.ClusterMode {
+		history = &w.srv.Memory.NodeHistory
+	}
+	sum := w.portStats.Clone()
+	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
+	return history.Totals(&sum)
+}
+
+func (w *infoReport) field(name string, value any) {
+	w.out = append(append(w.out, name...), ':')
+	switch v := value.(type) {
+	case string:
+		w.out = append(w.out, v...)
+	case int:
+		w.out = strconv.AppendInt(w.out, int64(v), 10)
+	case int64:
+		w.out = strconv.AppendInt(w.out, v, 10)
+	case uint64:
+		w.out = strconv.AppendUint(w.out, v, 10)
+	default:
+		w.out = fmt.Append(w.out, v)
+	}
+	w.out = append(w.out, "\r\n"...)
+}
+
+// fields writes a field for each pair of name and value.
+func (w *infoReport) fields(pairs ...any) {
+	for i := 0; i < len(pairs); i += 2 {
+		w.field(pairs[i].(string), pairs[i+1])
+	}
+}
+
+// section is one section of the INFO output.
+type section struct {
+	name, title string
+	inDefault   bool
+	needsShards bool // the section includes statistics from shards
+	write       func(*infoReport)
+}
+
+// sections lists the INFO sections in the order that Redis uses.
+var sections = []section{
+	{"server", "Server", true, false, serverSection},
+	{"clients", "Clients", true, false, clientsSection},
+	{"memory", "Memory", true, true, memorySection},
+	{"persistence", "Persistence", true, true, persistenceSection},
+	{"stats", "Stats", true, true, statsSection},
+	{"replication", "Replication", true, false, replicationSection},
+	{"cpu", "CPU", true, false, cpuSection},
+	{"modules", "Modules", true, false, func(*infoReport) {}},
+	{"commandstats", "Commandstats", false, false, commandstatsSection},
+	{"errorstats", "Errorstats", true, false, errorstatsSection},
+	{"latencystats", "Latencystats", false, false, latencystatsSection},
+	{"cluster", "Cluster", true, false, clusterSection},
+	{"keyspace", "Keyspace", true, true, keyspaceSection},
+	{totalsName, "Cluster_totals", false, true, totalsSection},
+}
+
+// info implements INFO. It reports this node's state and the keys of the whole cluster, and on request the totals of
+// all nodes. Inside a script, other nodes are not queried.
+func info(s *session.Session, r *session.LocalCall) {
+	if r.Tx != nil {
+		infoWithTotals(s, r, nil)
+		return
+	}
+	if !wantsTotals(r.Args) {
+		infoFromPeers(s, r)
+		return
+	}
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { infoWithTotals(s, r, a) })
+}
+
+func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
+	if r.Tx == nil && s.Server.Fenced() {
+		infoFenced(s, r, a)
+		return
+	}
+	wanted := wantedSections(r.Args[1:])
+	if !needsShardStats(wanted) {
+		s.FlushStats()
+		w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), shardsDown: len(unavailableShards(s.Server))}
+		w.writeSections(wanted)
+		r.Out.Verbatim("txt", w.out)
+		return
+	}
+	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))), append([][]byte{nil, sumTotals(a).encode()}, r.Args[1:]...)
+	if r.Tx != nil {
+		r.Tx.Then(cmd, args)
+		return
+	}
+	s.FlushStats()
+	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
+}
+
+// infoProgramName returns the name of the INFO program that suits the port and the currently available shards.
+func infoProgramName(s *session.Session, totals bool) string {
+	switch {
+	case s.Port.ClusterMode && !totals:
+		return infoNodeName
+	case len(unavailableShards(s.Server)) > 0:
+		return infoPartialName
+	}
+	return infoAllName
+}
+
+// infoFenced implements INFO on a fenced node, without running a saga. INFO must keep working in that state, because
+// that is when an operator needs it most.
+func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
+	s.FlushStats()
+	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes)}
+	d := s.Server.Env.Topology.Load()
+	for i, h := range s.Server.Env.Shards {
+		if d.IsLocal(i) && h.Mailbox.TryLockSpin() {
+			w.portStats.AddEngine(h.Engine)
+			h.Mailbox.Unlock()
+		} else {
+			w.shardsDown++
+		}
+	}
+	w.nodeStats = w.portStats
+	w.writeSections(wantedSections(r.Args[1:]))
+	r.Out.Verbatim("txt", w.out)
+}
+
+// unavailableShards returns the shards whose primary is down or suspected.
+func unavailableShards(srv *session.Server) map[int]bool {
+	unavailable := map[int]bool{}
+	d := srv.Env.Topology.Load()
+	for i := range d.Assignments {
+		primary := d.Assignments[i].Primary
+		if m := d.Member(primary); m == nil || m.State == topology.Down || primary != d.Self && srv.PeerNet.Suspected(primary) {
+			unavailable[i] = true
+		}
+	}
+	return unavailable
+}
+
+// infoProgram is the saga program for INFO and MEMORY STATS. It queries the shards, so that the output reflects all
+// earlier commands.
+func infoProgram(t *saga.Tx) {
+	s := t.Call.Local.(*session.Session)
+	if t.Call.Post == nil { // running on the session's event loop
+		s.FlushStats()
+	}
+	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]), out: make([]byte, 0, typicalInfoBytes)}
+	unavailable := map[int]bool{}
+	if t.Cmd.Name != infoAllName {
+		unavailable = unavailableShards(w.srv)
+	}
+	w.shardsDown = len(unavailable)
+	if shards := t.LockedShards(); shards != nil {
+		for _, h := range shards {
+			w.clusterStats.AddEngine(h.Engine)
+		}
+		w.nodeStats = w.clusterStats
+	} else {
+		w.queryShards(t, unavailable)
+	}
+	if w.portStats = w.clusterStats; w.port.ClusterMode {
+		w.portStats = w.nodeStats
+	}
+	if string(t.Args[0]) == memoryStatsArg {
+		w.writeMemoryStats(t.Out)
+		return
+	}
+	w.writeSections(wantedSections(t.Args[2:]))
+	t.Out.Verbatim("txt", w.out)
+}
+
+// queryShards collects shard statistics by running steps. It is used when the shards are busy or spread over several
+// nodes.
+func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
+	cmd := t.Find(admin.StatsName)
+	var steps []saga.Step
+	for i := range t.Shards() {
+		if !unavailable[i] && t.IncludesShard(i) {
+			steps = append(steps, saga.Step{Cmd: cmd, Args: t.Args[:1], Shard: i})
+		}
+	}
+	t.Do(steps)
+	d := w.srv.Env.Topology.Load()
+	for i := range steps {
+		w.clusterStats.AddReply(steps[i].Reply)
+		if d.IsLocal(steps[i].Shard) {
+			w.nodeStats.AddReply(steps[i].Reply)
+		}
+	}
+}
+
+func (w *infoReport) writeSections(wanted func(*section) bool) {
+	for i := range sections {
+		if !wanted(&sections[i]) {
+			continue
+		}
+		if len(w.out) > 0 {
+			w.out = append(w.out, "\r\n"...)
+		}
+		w.out = append(w.out, "# "+sections[i].title+"\r\n"...)
+		sections[i].write(w)
+	}
+}
+
+func wantedSections(args [][]byte) func(*section) bool {
+	all, byDefault, named := false, len(args) == 0, map[string]bool{}
+	for _, arg := range args {
+		switch name := strings.ToLower(string(arg)); name {
+		case "all", "everything":
+			all = true
+		case "default":
+			byDefault = true
+		default:
+			named[name] = true
+		}
+	}
+	return func(s *section) bool { return all || byDefault && s.inDefault || named[s.name] }
+}

@@ -1,0 +1,44 @@
+package info
+
+import (
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard"
+)
+
+// LocalFields returns all INFO fields for this node alone, as reported on its cluster-mode port. It does not query other
+// nodes, and it omits shards that stay busy for longer than shardLockTimeout.
+func LocalFields(srv *session.Server) map[string]string {
+	w := infoReport{srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes)}
+	d := srv.Env.Topology.Load()
+	for i, h := range srv.Env.Shards {
+		if d.IsLocal(i) && lockShard(h) {
+			w.nodeStats.AddEngine(h.Engine)
+			h.Mailbox.Unlock()
+		}
+	}
+	w.clusterStats, w.portStats = w.nodeStats, w.nodeStats
+	w.writeSections(wantedSections([][]byte{nil, []byte("all")}))
+	fields := map[string]string{}
+	for line := range strings.SplitSeq(string(w.out), "\r\n") {
+		if name, value, ok := strings.Cut(line, ":"); ok && !strings.HasPrefix(line, "#") {
+			fields[name] = value
+		}
+	}
+	return fields
+}
+
+// shardLockTimeout is how long LocalFields waits for a busy shard.
+const shardLockTimeout = 500 * time.Millisecond
+
+// lockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
+func lockShard(h *shard.Handle) bool {
+	for end := time.Now().Add(shardLockTimeout); !h.Mailbox.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}

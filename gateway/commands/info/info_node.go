@@ -1,0 +1,131 @@
+package info
+
+import (
+	"fmt"
+	"runtime"
+	"strconv"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// ticksPerSecond is the frequency at which shards run their background work.
+const ticksPerSecond = 10
+
+func serverSection(w *infoReport) {
+	now := time.Now()
+	up := int64(now.Sub(w.srv.Started) / time.Second)
+	w.fields(
+		"redis_version", version.Redis, "redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0,
+		"redis_mode", w.port.Mode(),
+		"troupe_version", version.Number, "troupe_shards", len(w.srv.Env.Shards),
+		"troupe_recovered_panics", recoveredPanics(w.srv),
+		"os", runtime.GOOS+" "+runtime.GOARCH, "arch_bits", strconv.IntSize,
+		"go_version", runtime.Version(), "process_id", process.ID(), "process_supervised", "no",
+		"run_id", w.srv.RunID, "tcp_port", w.port.Number,
+		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", up, "uptime_in_days", up/(24*60*60),
+		"hz", ticksPerSecond, "configured_hz", w.srv.Config.Value("hz"),
+		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file", w.srv.Config.Value(config.ConfigFile), "io_threads_active", 0,
+	)
+}
+
+// lruClockMask limits a time to the range of the Redis LRU clock.
+const lruClockMask = 1<<24 - 1
+
+// recoveredPanics returns the number of panics recovered in shards, in commands outside shards, and in control message
+// handlers.
+func recoveredPanics(srv *session.Server) uint64 {
+	n := srv.Stats.Recovered.Load() + rejectedTraffic(srv).ControlPanic
+	for _, h := range srv.Env.Shards {
+		n += h.Mailbox.Panics()
+	}
+	return n
+}
+
+func clientsSection(w *infoReport) {
+	subscribed := 0
+	if w.srv.Hub != nil {
+		subscribed, _, _, _ = w.srv.Hub.Counts()
+	}
+	unread, unsent := w.srv.Samples.Buffers()
+	tracking, _ := w.srv.Tracker.Counts()
+	w.fields(
+		"connected_clients", w.srv.ClientCount(), "cluster_connections", 0,
+		"maxclients", w.srv.Limits.Load().MaxClients,
+		"client_recent_max_input_buffer", unread, "client_recent_max_output_buffer", unsent,
+		"blocked_clients", w.srv.Stats.Blocked.Load(), "tracking_clients", tracking, "clients_in_timeout_table", 0,
+		"pubsub_clients", subscribed,
+	)
+}
+
+func memorySection(w *infoReport) {
+	m := w.memory()
+	used, rss, peak := m.used, m.resident, m.peak
+	limit := w.srv.Limits.Load().MaxMemory
+	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
+	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
+	w.fields(
+		"used_memory", used, "used_memory_human", humanBytes(used),
+		"used_memory_rss", rss, "used_memory_rss_human", humanBytes(rss),
+		"used_memory_peak", peak, "used_memory_peak_human", humanBytes(peak),
+		"used_memory_peak_perc", percent(used, peak),
+		"used_memory_overhead", used-w.nodeStats.Used, "used_memory_dataset", w.nodeStats.Used,
+		"used_memory_dataset_perc", percent(w.nodeStats.Used, used),
+		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
+		"total_system_memory", system, "total_system_memory_human", humanBytes(system),
+		"used_memory_scripts_eval", cache.Bytes, "used_memory_functions", functions,
+		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human", humanBytes(int64(cache.Bytes+functions)),
+		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
+		"number_of_libraries", len(scripts.Functions().Libraries),
+		"maxmemory", limit, "maxmemory_human", humanBytes(limit),
+		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
+		"mem_not_counted_for_evict", m.overhead.Total(), "mem_replication_backlog", m.overhead.Backlog,
+		"mem_total_replication_buffers", m.overhead.Backlog+m.overhead.Downstream,
+		"mem_clients_slaves", m.overhead.Downstream, "mem_clients_normal", m.overhead.Clients,
+		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
+		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.portStats.Garbage,
+		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
+		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap", session.HeapBytes(),
+		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used", m.overhead.Transit,
+		"troupe_container_limit", w.srv.Memory.ContainerLimit,
+		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
+	)
+	if log, ok := w.srv.Cluster.(session.CatalogLog); ok {
+		index, bytes := log.CatalogLog()
+		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
+	}
+}
+
+func percent(part, whole int64) string {
+	return fmt.Sprintf("%.2f%%", 100*float64(part)/float64(max(whole, 1)))
+}
+
+func ratio(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }
+
+// humanBytes formats a number of bytes as Redis does, for example "1.50M".
+func humanBytes(n int64) string {
+	if n < 1<<10 {
+		return strconv.FormatInt(n, 10) + "B"
+	}
+	f, unit := float64(n), 0
+	const units = "BKMGTP"
+	for f >= 1<<10 && unit < len(units)-1 {
+		f, unit = f/(1<<10), unit+1
+	}
+	return fmt.Sprintf("%.2f%c", f, units[unit])
+}
+
+func cpuSection(w *infoReport) {
+	system, user := stats.CPUTimes()
+	w.fields(
+		"used_cpu_sys", formatSeconds(system), "used_cpu_user", formatSeconds(user),
+		"used_cpu_sys_children", formatSeconds(0), "used_cpu_user_children", formatSeconds(0),
+	)
+}
+
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.6f", d.Seconds()) }

@@ -1,0 +1,101 @@
+package info
+
+import (
+	"runtime"
+	"slices"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/admin"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// shardStatsArg replaces the arguments of INFO in a peer query to request the peer's shard statistics.
+const shardStatsArg = "~stats"
+
+func needsShardStats(wanted func(*section) bool) bool {
+	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })
+}
+
+// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it queries each
+// node once for the sum over its shards. The result reflects all earlier commands, but is not a point-in-time view
+// across nodes. If a node cannot provide its sum, a saga queries the shards instead.
+func infoFromPeers(s *session.Session, r *session.LocalCall) {
+	srv := s.Server
+	peers := srv.Peers()
+	if len(peers) == 0 || s.Port.ClusterMode || srv.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) || len(unavailableShards(srv)) > 0 {
+		infoWithTotals(s, r, nil)
+		return
+	}
+	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.PeerReplies) {
+		local, epoch, ok := localShardStats(srv)
+		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes), clusterStats: local.Clone(), nodeStats: local}
+		for i := range a {
+			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
+		}
+		if !ok {
+			infoWithTotals(s, r, nil)
+			return
+		}
+		s.FlushStats()
+		w.portStats = w.clusterStats
+		w.writeSections(wantedSections(r.Args[1:]))
+		r.Out.Verbatim("txt", w.out)
+	})
+}
+
+// addNode adds the statistics in a peer's response. It returns false if the peer had none, or used a different topology
+// epoch.
+func (w *infoReport) addNode(response []byte, epoch uint64) bool {
+	v, rest := reply.Parse(response)
+	if v.Len != 2 {
+		return false
+	}
+	peerEpoch, encoded := reply.Parse(rest)
+	if uint64(peerEpoch.Int) != epoch {
+		return false
+	}
+	w.clusterStats.AddReply(encoded)
+	return true
+}
+
+// shardLockAttempts is how many times localShardStats tries to lock a busy shard.
+const shardLockAttempts = 16
+
+// localShardStats returns the sum over this node's shards, and the epoch of the topology that assigns them. ok is false
+// if a shard is busy or has just moved, or if the node is fenced.
+func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool) {
+	d := srv.Env.Topology.Load()
+	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
+	for i, h := range srv.Env.Shards {
+		if !d.IsLocal(i) {
+			continue
+		}
+		locked := false
+		for try := 0; !locked && try < shardLockAttempts; try++ {
+			if locked = h.Mailbox.TryLockSpin(); !locked {
+				runtime.Gosched()
+			}
+		}
+		if !locked {
+			return f, 0, false
+		}
+		closed := h.Engine.Closed() // true if the shard has just moved
+		f.AddEngine(h.Engine)
+		if h.Mailbox.Unlock(); closed {
+			return f, 0, false
+		}
+	}
+	return f, d.Epoch, !srv.Fenced()
+}
+
+// writeShardStats replies to a peer query that carries shardStatsArg.
+func writeShardStats(srv *session.Server, w *reply.Writer) {
+	f, epoch, ok := localShardStats(srv)
+	if !ok {
+		w.Array(0)
+		return
+	}
+	w.Array(2)
+	w.Int(int64(epoch))
+	f.Write(w)
+}

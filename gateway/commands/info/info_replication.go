@@ -1,0 +1,78 @@
+package info
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// noReplID is the replication ID reported when there is no replication stream.
+var noReplID = strings.Repeat("0", 40)
+
+func replicationSection(w *infoReport) {
+	d := w.srv.Env.Topology.Load()
+	inSync := d.InSyncReplicas(d.Self)
+	last, committed := LogOffsets(w.log)
+	downstream, _ := w.srv.Downstreams.Status()
+	id, last := ReportedStream(downstream, last)
+	roleFields(w)
+	w.field("connected_slaves", len(downstream)+len(inSync))
+	if w.srv.Limits.Load().MinReplicas > 0 {
+		w.fields("min_slaves_good_slaves", d.FaultTolerance())
+	}
+	for i, c := range downstream {
+		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
+	}
+	for i, m := range inSync {
+		w.field("slave"+strconv.Itoa(len(downstream)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
+	}
+	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
+		st, hasRecoveryPoint := c.ReplicationStats(), 0
+		if c.HasRecoveryPoint() {
+			hasRecoveryPoint = 1
+		}
+		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
+	}
+	w.fields(
+		"master_failover_state", "no-failover", "troupe_replication_factor", d.ReplicationFactor, "troupe_replicas_in_sync", d.FaultTolerance()+1,
+		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
+		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
+	)
+}
+
+// ReportedStream returns the replication ID and offset of the first downstream server's stream, because tools compare
+// these with the values that the downstream server reports. If there is no downstream server, it returns logOffset.
+func ReportedStream(downstream []session.DownstreamStatus, logOffset int64) (id string, offset int64) {
+	if len(downstream) == 0 {
+		return noReplID, logOffset
+	}
+	return downstream[0].ID, downstream[0].Offset
+}
+
+// roleFields writes the role fields at the start of the Replication section of INFO.
+func roleFields(w *infoReport) {
+	l := w.srv.Limits.Load()
+	m := l.Upstream
+	if m == nil {
+		w.field("role", "master")
+		return
+	}
+	link, one := "down", map[bool]int{true: 1}
+	if m.EffectiveState(w.srv) == session.UpstreamUp {
+		link = "up"
+	}
+	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
+		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset", w.srv.Importer.Offset(),
+		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
+}
+
+// LogOffsets returns the last position and the commit position of a node's log. Both are 0 if the log is not in use.
+func LogOffsets(l *changelog.Log) (last, committed int64) {
+	if l == nil {
+		return 0, 0
+	}
+	return int64(l.Last()), int64(l.Committed())
+}

@@ -1,0 +1,185 @@
+package info
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/gateway/commands/persistence"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// persistenceSection reports the changes since the last save by any node, and the state of this node's saves and log.
+func persistenceSection(w *infoReport) {
+	st := w.srv.Saver.Status()
+	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
+	if changes >= st.Changes { // otherwise the counters were reset when nodes restarted
+		changes -= st.Changes
+	}
+	keys := int64(0)
+	for _, db := range w.portStats.DBs {
+		keys += db.Keys
+	}
+	w.fields(
+		"loading", boolToInt(w.srv.Loading() != ""), "async_loading", 0,
+		"current_save_keys_processed", boolToInt(!st.Began.IsZero())*st.Done, "current_save_keys_total", boolToInt(!st.Began.IsZero())*keys,
+		"rdb_changes_since_last_save", changes, "rdb_bgsave_in_progress", boolToInt(!st.Began.IsZero()),
+		"rdb_last_save_time", persistence.LastSaved(w.srv).Unix(), "rdb_last_bgsave_status", okOrErr(!st.Failed),
+		"rdb_last_bgsave_time_sec", secondsOrNone(st.Took, st.Count > 0),
+		"rdb_current_bgsave_time_sec", secondsOrNone(time.Since(st.Began), !st.Began.IsZero()),
+		"rdb_saves", st.Count, "rdb_last_cow_size", 0,
+		"rdb_last_load_keys_expired", st.Expired, "rdb_last_load_keys_loaded", st.Loaded,
+	)
+	log := st.Log
+	w.fields(
+		"aof_enabled", boolToInt(log.On), "aof_rewrite_in_progress", boolToInt(log.Running), "aof_rewrite_scheduled", 0,
+		"aof_last_rewrite_time_sec", secondsOrNone(log.Duration, log.Duration > 0),
+		"aof_current_rewrite_time_sec", secondsOrNone(time.Since(log.Started), log.Running),
+		"aof_last_bgrewrite_status", okOrErr(log.Err == nil), "aof_last_write_status", okOrErr(!log.Full),
+	)
+	if log.On {
+		w.fields("aof_current_size", log.Bytes, "aof_base_size", log.Stats.Bytes)
+	}
+	if r := st.Loading; w.srv.Loading() != "" && r.Read > 0 {
+		left := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
+		w.fields(
+			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
+			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))), "loading_eta_seconds", int64(left/time.Second),
+		)
+	}
+}
+
+// boolToInt converts a boolean to the 0 or 1 that INFO reports.
+func boolToInt(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// secondsOrNone returns d in whole seconds, or -1 if valid is false.
+func secondsOrNone(d time.Duration, valid bool) int64 {
+	if !valid {
+		return -1
+	}
+	return int64(d / time.Second)
+}
+
+func okOrErr(ok bool) string {
+	if ok {
+		return "ok"
+	}
+	return "err"
+}
+
+func statsSection(w *infoReport) {
+	_, downstream := w.srv.Downstreams.Status()
+	st, rates, repl := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
+	channels, patterns, shardChannels := 0, 0, 0
+	if w.srv.Hub != nil {
+		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
+	}
+	_, prefixes := w.srv.Tracker.Counts()
+	keys := w.keyCounters()
+	w.fields(
+		"total_connections_received", st.Connections.Load(), "total_commands_processed", st.Commands.Load(),
+		"instantaneous_ops_per_sec", int64(rates.Commands),
+		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
+		"instantaneous_input_kbps", kilobytes(rates.In), "instantaneous_output_kbps", kilobytes(rates.Out),
+		"rejected_connections", st.Rejected.Load(), "sync_full", repl.FullSyncs+downstream.Full,
+		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err", repl.ResumeFailures+downstream.ResumeFailures,
+		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
+		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
+		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
+		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
+		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
+		"tracking_total_keys", w.portStats.TrackedKeys, "tracking_total_items", w.portStats.TrackedItems, "tracking_total_prefixes", prefixes,
+		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
+		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
+		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
+		"troupe_commands_inline", st.Inline.Load(), "troupe_commands_posted", st.Posted.Load(),
+		"troupe_sagas_by_messages", st.Messages.Load(),
+		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
+	)
+}
+
+func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
+
+// commandstatsSection reports per-command statistics. The times are estimates, because only the first call of a fast
+// command in each event loop iteration is timed.
+func commandstatsSection(w *infoReport) {
+	for _, c := range w.srv.Metrics.List(w.srv.Table) {
+		micros := c.Nanos / 1000
+		w.field("cmdstat_"+c.Info.FullName, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+			c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))
+	}
+}
+
+func errorstatsSection(w *infoReport) {
+	errors := w.srv.Metrics.Errors()
+	for _, code := range slices.Sorted(maps.Keys(errors)) {
+		w.field("errorstat_"+safeName(code), fmt.Sprintf("count=%d", errors[code]))
+	}
+}
+
+// safeName replaces INFO's delimiter characters in a name that scripts can choose.
+func safeName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune("#:\n\r", r) {
+			return '_'
+		}
+		return r
+	}, name)
+}
+
+// clusterSection reports cluster_enabled, which clients check before they send CLUSTER commands, and the port that
+// accepts those commands. It also reports the number of unavailable shards, whose keys are missing from the other
+// sections.
+//
+// The rejection counters count traffic to the internal ports from unknown hosts or misbehaving nodes. They are zero in
+// a healthy cluster, except for messages dropped while nodes join and leave.
+func clusterSection(w *infoReport) {
+	rejected, clusterEnabled := rejectedTraffic(w.srv), 0
+	if w.port.ClusterMode {
+		clusterEnabled = 1
+	}
+	w.fields(
+		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterMode.Number,
+		"troupe_peer_port_refused", w.srv.PeerNet.Refused(),
+		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,
+		"troupe_actor_port_refused", rejected.Control, "troupe_actor_messages_dropped", rejected.ControlLost,
+	)
+	if w.shardsDown > 0 {
+		w.field("troupe_shards_down", w.shardsDown)
+	}
+}
+
+// replicationStats returns this node's replication counters, both as a primary and as a replica.
+func replicationStats(srv *session.Server) (s replication.Stats) {
+	if c, ok := srv.Cluster.(session.ReplicaSource); ok {
+		s = c.ReplicationStats()
+	}
+	return s
+}
+
+// rejectedTraffic returns the rejection counters of the gossip and control ports, or zeros if the node has no such
+// ports.
+func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
+	if c, ok := srv.Cluster.(session.RejectionCounter); ok {
+		t = c.RejectionStats()
+	}
+	return t
+}
+
+func keyspaceSection(w *infoReport) {
+	for i, db := range w.portStats.DBs {
+		if db.Keys > 0 {
+			w.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Volatile, db.TTL))
+		}
+	}
+}

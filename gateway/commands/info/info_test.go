@@ -1,0 +1,100 @@
+package info_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/cmd/server/servertest"
+)
+
+func TestInfoKeyspaceIsExact(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	for i := range 50 {
+		c.Send(fmt.Sprintf("SET k%d v", i))
+	}
+	c.Send("EXPIRE k1 1000")
+	c.Send("INFO keyspace") // pipelined with the writes
+	for range 51 {
+		c.Read()
+	}
+	if got := c.Read(); !strings.Contains(got, "db0:keys=50,expires=1,avg_ttl=") {
+		t.Error(got)
+	}
+	c.ExpectInfo("rdb_changes_since_last_save", "51")
+	c.Expect("MULTI", "+OK")
+	c.Expect("SET more v", "+QUEUED")
+	c.Expect("INFO keyspace", "+QUEUED")
+	c.Match("EXEC", "db0:keys=51,")
+	c.Expect("SELECT 3", "+OK")
+	c.Expect("SET x v", "+OK")
+	c.Match("INFO keyspace", `^"# Keyspace\\r\\ndb0:keys=51,expires=1,avg_ttl=\d+\\r\\ndb3:keys=1,expires=0,avg_ttl=0\\r\\n"$`)
+}
+
+func TestInfoSections(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	titles := func(args string) string {
+		var found []string
+		for _, line := range strings.Split(strings.Trim(c.Do("INFO "+args), `"`), `\r\n`) {
+			if title, ok := strings.CutPrefix(line, "# "); ok {
+				found = append(found, title)
+			}
+		}
+		return strings.Join(found, " ")
+	}
+	const byDefault = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace"
+	const all = "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats Latencystats Cluster Keyspace Cluster_totals"
+	for args, want := range map[string]string{
+		"": byDefault, "default": byDefault, "all": all, "EVERYTHING": all,
+		"keyspace server": "Server Keyspace", "default commandstats": strings.Replace(byDefault, "Err", "Commandstats Err", 1), "bogus": "",
+	} {
+		if got := titles(args); got != want {
+			t.Errorf("INFO %s: %s, want %s", args, got, want)
+		}
+	}
+	c.Match("INFO server", `redis_version:7.0.15\\r\\n.*troupe_shards:4\\r\\ntroupe_recovered_panics:0\\r\\n.*run_id:[0-9a-f]{40}\\r`)
+	c.Match("INFO memory", `used_memory:[1-9]\d+\\r\\nused_memory_human:\d+\.\d\d[KMG]\\r`)
+	c.Match("INFO clients", `connected_clients:1\\r`)
+}
+
+func TestInfoCommandAndErrorStats(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("CONFIG RESETSTAT", "+OK")
+	c.Match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
+	c.Do("LPUSH l x")
+	c.Do("INCR l") // fails
+	c.Do("INCR")   // rejected
+	c.Do("GET l")  // fails
+	c.Do("BOGUS")
+	if got := c.Info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") || !strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {
+		t.Error(got)
+	}
+	c.ExpectInfo("errorstat_WRONGTYPE", "count=2")
+	c.ExpectInfo("errorstat_ERR", "count=2")
+	c.ExpectInfo("total_error_replies", "4")
+	c.Do("MULTI")
+	c.Do("GET l")
+	c.Do("SET k v")
+	c.Expect("EXEC", "[-WRONGTYPE Operation against a key holding the wrong kind of value +OK]")
+	c.ExpectInfo("errorstat_WRONGTYPE", "count=3")
+	if got := c.Info("cmdstat_set"); !strings.HasPrefix(got, "calls=1,") {
+		t.Error(got)
+	}
+	if got := c.Info("cmdstat_exec"); !strings.HasSuffix(got, "failed_calls=0") {
+		t.Error(got)
+	}
+}
+
+func TestInfoHitsAndMisses(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Do("SET k v")
+	c.Do("GET k")
+	c.Do("GET k")
+	c.Do("GET missing")
+	c.Do("INCR n") // lookups by write commands are not counted
+	c.ExpectInfo("keyspace_hits", "2")
+	c.ExpectInfo("keyspace_misses", "1")
+	c.Expect("CONFIG RESETSTAT", "+OK")
+	c.ExpectInfo("keyspace_hits", "0")
+	c.ExpectInfo("keyspace_misses", "0")
+}

@@ -1,0 +1,111 @@
+package info
+
+import (
+	"strings"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// totalsName is the name of the INFO section that sums the statistics of all nodes.
+const totalsName = "cluster_totals"
+
+// wantsTotals reports whether the INFO arguments select the cluster totals.
+func wantsTotals(args [][]byte) bool {
+	for _, arg := range args[1:] {
+		if w := strings.ToLower(string(arg)); w == "all" || w == "everything" || w == totalsName {
+			return true
+		}
+	}
+	return false
+}
+
+// totals holds statistics summed over peers: the number of peers that responded, the number that did not, and then one
+// sum for each entry of totalFields.
+type totals [2 + len(totalFields)]int64
+
+// totalFields lists the node statistics that can be meaningfully summed.
+var totalFields = [...]struct {
+	name string
+	of   func(*session.Server) int64
+}{
+	{"connected_clients", func(srv *session.Server) int64 { return int64(srv.ClientCount()) }},
+	{"blocked_clients", func(srv *session.Server) int64 { return srv.Stats.Blocked.Load() }},
+	{"used_memory", (*session.Server).UsedMemory},
+	{"used_memory_rss", func(*session.Server) int64 { return process.Sample().resident }},
+	{"total_connections_received", func(srv *session.Server) int64 { return int64(srv.Stats.Connections.Load()) }},
+	{"total_commands_processed", func(srv *session.Server) int64 { return int64(srv.Stats.Commands.Load()) }},
+	{"instantaneous_ops_per_sec", func(srv *session.Server) int64 { return int64(srv.Samples.Rates().Commands) }},
+	{"total_net_input_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetIn.Load()) }},
+	{"total_net_output_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetOut.Load()) }},
+	{"total_error_replies", func(srv *session.Server) int64 { return int64(srv.Stats.Errors.Load()) }},
+}
+
+// infoForPeer replies with this node's values of totalFields, or with its shard statistics if the query carries
+// shardStatsArg.
+func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	if len(args) == 1 && string(args[0]) == shardStatsArg {
+		writeShardStats(srv, w)
+		return
+	}
+	w.Array(len(totalFields))
+	for i := range totalFields {
+		w.Int(totalFields[i].of(srv))
+	}
+}
+
+// sumTotals sums the responses of the peers.
+func sumTotals(a session.PeerReplies) (t totals) {
+	for i := range a {
+		if a[i].Reply == nil {
+			t[1]++
+			continue
+		}
+		t[0]++
+		at := 2
+		reply.Elements(a[i].Reply, func(v reply.Value) {
+			t[at] += v.Int
+			at++
+		})
+	}
+	return t
+}
+
+func (t totals) encode() (out []byte) {
+	for _, n := range t {
+		out = append(num.AppendInt(out, n), ' ')
+	}
+	return out
+}
+
+func decodeTotals(arg []byte) (t totals) {
+	for i, field := range strings.Fields(string(arg)) {
+		t[i] = handler.ParseValidatedInt([]byte(field))
+	}
+	return t
+}
+
+// totalsSection adds this node's values to the peers' totals and reports the result. Key counts come from the shards
+// instead.
+func totalsSection(w *infoReport) {
+	d, down := w.srv.Env.Topology.Load(), 0
+	for i := range d.Members {
+		if d.Members[i].State == topology.Down {
+			down++
+		}
+	}
+	w.fields("cluster_nodes", len(d.Members), "cluster_nodes_down", down,
+		"cluster_nodes_counted", 1+w.totals[0], "cluster_nodes_unresponsive", w.totals[1])
+	for i, f := range &totalFields {
+		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.srv))
+	}
+	keys, volatile := int64(0), int64(0)
+	for _, db := range w.clusterStats.DBs {
+		keys, volatile = keys+db.Keys, volatile+db.Volatile
+	}
+	w.fields("cluster_keys", keys, "cluster_expires", volatile,
+		"cluster_shards", len(w.srv.Env.Shards), "cluster_shards_down", w.shardsDown)
+}

@@ -1,0 +1,229 @@
+package info
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var latencyHelpLines = []string{
+	"DOCTOR",
+	"    Summarizes the latency spikes and suggests remedies.",
+	"GRAPH <event>",
+	"    Draws a graph of the latency spikes of an event.",
+	"HISTOGRAM [<command> ...]",
+	"    Returns the cumulative latency distribution of commands, in microseconds.",
+	"HISTORY <event>",
+	"    Returns the highest latency in milliseconds for each second that exceeded latency-monitor-threshold.",
+	"LATEST",
+	"    Returns the time and duration of the latest spike of each event, and its all-time maximum.",
+	"RESET [<event> ...]",
+	"    Clears the history of the given events (default: all events).",
+	"Events are \"command\", \"eviction-cycle\" and \"eviction-del\".",
+}
+
+func latencyHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, latencyHelpLines) }
+
+// latencyForPeer serves DOCTOR, GRAPH, HISTORY and LATEST. For each event it writes the maximum latency, followed by
+// pairs of Unix time and milliseconds. Events are separated by eventSeparator.
+func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	var n []int64
+	for e := range session.EventNames {
+		h := srv.Metrics.Latency.History(session.LatencyEvent(e))
+		if e > 0 {
+			n = append(n, eventSeparator)
+		}
+		n = append(n, h.Worst)
+		for _, s := range h.Spikes {
+			n = append(n, s.Second, s.Millis)
+		}
+	}
+	w.Array(len(n))
+	for _, v := range n {
+		w.Int(v)
+	}
+}
+
+const eventSeparator = -1
+
+// histories holds the latency history of each event, indexed by session.LatencyEvent.
+type histories [len(session.EventNames)]session.LatencyHistory
+
+// withClusterLatencies merges the latency histories of all nodes and passes the result to then.
+func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
+			return
+		}
+		var all histories
+		for e := range all {
+			all[e] = s.Server.Metrics.Latency.History(session.LatencyEvent(e))
+		}
+		for i := range a {
+			var n []int64
+			reply.Elements(a[i].Reply, func(v reply.Value) { n = append(n, v.Int) })
+			all.add(n)
+		}
+		for e := range all {
+			h := &all[e]
+			slices.SortFunc(h.Spikes, func(a, b session.Spike) int {
+				return cmp.Or(cmp.Compare(a.Second, b.Second), cmp.Compare(b.Millis, a.Millis))
+			})
+			h.Spikes = slices.CompactFunc(h.Spikes, func(a, b session.Spike) bool { return a.Second == b.Second })
+			h.Spikes = h.Spikes[max(0, len(h.Spikes)-session.MaxSpikes):]
+		}
+		then(r, &all)
+	})
+}
+
+// add adds what another node has answered.
+func (all *histories) add(n []int64) {
+	for e := 0; e < len(all) && len(n) > 0; e++ {
+		all[e].Worst = max(all[e].Worst, n[0])
+		for n = n[1:]; len(n) > 1 && n[0] != eventSeparator; n = n[2:] {
+			all[e].Spikes = append(all[e].Spikes, session.Spike{Second: n[0], Millis: n[1]})
+		}
+		n = n[min(1, len(n)):]
+	}
+}
+
+// byName returns the history of the named event, or an empty history if the event is unknown.
+func (all *histories) byName(name []byte) (h session.LatencyHistory) {
+	if e := slices.Index(session.EventNames[:], string(name)); e >= 0 {
+		h = all[e]
+	}
+	return h
+}
+
+func latencyLatest(s *session.Session, r *session.LocalCall) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		count := 0
+		for e := range all {
+			count += min(1, len(all[e].Spikes))
+		}
+		r.Out.Array(count)
+		for e, h := range all {
+			if len(h.Spikes) == 0 {
+				continue
+			}
+			last := h.Spikes[len(h.Spikes)-1]
+			r.Out.Array(4)
+			r.Out.BulkString(session.EventNames[e])
+			r.Out.Int(last.Second)
+			r.Out.Int(last.Millis)
+			r.Out.Int(h.Worst)
+		}
+	})
+}
+
+func latencyHistory(s *session.Session, r *session.LocalCall) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		spikes := all.byName(r.Args[2]).Spikes
+		r.Out.Array(len(spikes))
+		for _, s := range spikes {
+			r.Out.Array(2)
+			r.Out.Int(s.Second)
+			r.Out.Int(s.Millis)
+		}
+	})
+}
+
+// graphWidth and graphHeight are the dimensions of LATENCY GRAPH, in characters.
+const graphWidth, graphHeight = 80, 4
+
+func latencyGraph(s *session.Session, r *session.LocalCall) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		h := all.byName(r.Args[2])
+		if len(h.Spikes) == 0 {
+			r.Out.Error(reply.Error("ERR No samples available for event '" + handler.OneLine(r.Args[2]) + "'"))
+			return
+		}
+		h.Spikes = h.Spikes[max(0, len(h.Spikes)-graphWidth):]
+		r.Out.Verbatim("txt", drawSpikes(string(r.Args[2]), &h, time.Now().Unix()))
+	})
+}
+
+// drawSpikes draws one column per spike, scaled from a single # for the lowest to graphHeight for the highest.
+func drawSpikes(event string, h *session.LatencyHistory, now int64) []byte {
+	spikes := h.Spikes
+	low, high := spikes[0].Millis, spikes[0].Millis
+	for _, s := range spikes {
+		low, high = min(low, s.Millis), max(high, s.Millis)
+	}
+	text := fmt.Appendf(nil, "%s - high %d ms, low %d ms (all time high %d ms)\n%s\n",
+		event, high, low, h.Worst, strings.Repeat("-", graphWidth))
+	for row := int64(graphHeight - 1); row >= 0; row-- {
+		for _, s := range spikes {
+			text = append(text, " #"[min(1, max(0, 1+(s.Millis-low)*(graphHeight-1)/max(high-low, 1)-row))])
+		}
+		text = append(text, '\n')
+	}
+	return fmt.Appendf(text, "\nFrom %d to %d seconds ago.\n", now-spikes[0].Second, now-spikes[len(spikes)-1].Second)
+}
+
+func latencyDoctor(s *session.Session, r *session.LocalCall) {
+	if s.Server.Limits.Load().Slow.SpikeMillis == 0 {
+		r.Out.Verbatim("txt", []byte("Latency monitoring is disabled. Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n"))
+		return
+	}
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		var text []byte
+		for e, h := range all {
+			if len(h.Spikes) == 0 {
+				continue
+			}
+			sum := int64(0)
+			for _, s := range h.Spikes {
+				sum += s.Millis
+			}
+			text = fmt.Appendf(text, "%s: %d latency spikes (average %dms), all-time maximum %dms. %s\n",
+				session.EventNames[e], len(h.Spikes), sum/int64(len(h.Spikes)), h.Worst, latencyAdvice[e])
+		}
+		if text == nil {
+			text = []byte("No event has exceeded latency-monitor-threshold.\n")
+		}
+		r.Out.Verbatim("txt", text)
+	})
+}
+
+// latencyAdvice holds the advice that LATENCY DOCTOR gives for each event.
+var latencyAdvice = [...]string{
+	session.CommandEvent:       "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips to other nodes.",
+	session.EvictionCycleEvent: "maxmemory-eviction-tenacity controls how long eviction may run before a command.",
+	session.EvictionDelEvent:   "Large values are slow to free.",
+}
+
+// latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared.
+func latencyReset(s *session.Session, r *session.LocalCall) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		n := resetLatency(s.Server, r.Args)
+		a.Each(func(_ topology.MemberNumber, v reply.Value) { n = max(n, v.Int) })
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data may not have been reset"))
+			return
+		}
+		r.Out.Int(n)
+	})
+}
+
+func latencyResetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	w.Int(resetLatency(srv, args))
+}
+
+func resetLatency(srv *session.Server, args [][]byte) (n int64) {
+	for e, name := range session.EventNames {
+		named := slices.ContainsFunc(args[2:], func(w []byte) bool { return string(w) == name })
+		if (len(args) == 2 || named) && srv.Metrics.Latency.Reset(session.LatencyEvent(e)) {
+			n++
+		}
+	}
+	return n
+}

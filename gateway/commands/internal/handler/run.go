@@ -1,0 +1,38 @@
+package handler
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// RunProgram runs the named saga program, passing it the arguments that follow the subcommand.
+func RunProgram(s *session.Session, r *session.LocalCall, name string) {
+	cmd := s.Server.Env.Find(name)
+	if r.Tx != nil {
+		r.Tx.Then(cmd, r.Args[1:])
+		return
+	}
+	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
+}
+
+// RunCatalogOp pauses the client and runs do, which waits for the catalog, on a new goroutine with a timeout. It passes
+// the result to then on the session's event loop.
+func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
+	then func(r *session.LocalCall, err error)) {
+	r.Async(s, func(done func(any)) {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
+			defer cancel()
+			done(do(ctx))
+		}()
+	}, func(r *session.LocalCall, v any) {
+		err, _ := v.(error)
+		then(r, err)
+	})
+}
+
+// CatalogTimeout is how long a client waits for the catalog. It is long enough to cover a leader election.
+const CatalogTimeout = 15 * time.Second

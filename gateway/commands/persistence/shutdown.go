@@ -1,0 +1,88 @@
+package persistence
+
+import (
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var shutdownSpec = command.Spec{
+	Name:       "shutdown",
+	Number:     195,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Stops the node after handing off its shards, or after saving its data if it is the only node",
+	Complexity: "O(N) in the background, where N is the number of keys on the node; O(1) with NOW or if there is no other node",
+	Arity:      -1,
+	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "nosave_save", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+			{Name: "nosave", Type: command.ArgPureToken, Token: "NOSAVE"},
+			{Name: "save", Type: command.ArgPureToken, Token: "SAVE"},
+		}},
+		{Name: "now", Type: command.ArgPureToken, Token: "NOW", Since: "7.0.0", Optional: true},
+		{Name: "force", Type: command.ArgPureToken, Token: "FORCE", Since: "7.0.0", Optional: true},
+		{Name: "abort", Type: command.ArgPureToken, Token: "ABORT", Since: "7.0.0", Optional: true},
+	},
+	History: []command.Change{
+		{Since: "7.0.0", What: "Takes `NOW`, `FORCE` and `ABORT`."},
+	},
+}
+
+const (
+	errNoShutdown reply.Error = "ERR No shutdown in progress."
+)
+
+// shutdown implements SHUTDOWN. The node hands off its shards to other nodes and stops, which closes the connection
+// without a reply. If there is no other node, it saves its keys according to the settings, or to SAVE or NOSAVE. NOW
+// skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
+func shutdown(s *session.Session, r *session.LocalCall) {
+	var abort bool
+	var o session.ShutdownOptions
+	for i := 1; i < len(r.Args); i++ {
+		switch {
+		case handler.ArgIs(r, i, "nosave"):
+			o.NoSave = true
+		case handler.ArgIs(r, i, "save"):
+			o.Save = true
+		case handler.ArgIs(r, i, "now"):
+			o.Now = true
+		case handler.ArgIs(r, i, "force"):
+			o.Force, o.IgnoreSaveError = true, true
+		case handler.ArgIs(r, i, "abort"):
+			abort = true
+		default:
+			r.Out.Error(reply.ErrSyntax)
+			return
+		}
+	}
+	switch {
+	case abort && o != (session.ShutdownOptions{}), o.Save && o.NoSave:
+		r.Out.Error(reply.ErrSyntax)
+	case abort:
+		abortShutdown(s)
+	case !o.NoSave && s.Server.Env.ScriptTracker.Busy():
+		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
+	default:
+		respond := s.Postpone()
+		s.Server.Shutdown.Begin(o, func(reason reply.Error) {
+			respond(func(w *reply.Writer) { w.Error(reason) })
+		})
+	}
+}
+
+func abortShutdown(s *session.Session) {
+	respond := s.Postpone()
+	go func() {
+		aborted := s.Server.Shutdown.Abort()
+		respond(func(w *reply.Writer) {
+			if aborted {
+				w.OK()
+			} else {
+				w.Error(errNoShutdown)
+			}
+		})
+	}()
+}

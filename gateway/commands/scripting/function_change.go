@@ -1,0 +1,254 @@
+package scripting
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// Function libraries are stored in the catalog. The node that receives a command computes the new set of libraries and
+// commits it by compare-and-swap. The client receives its reply once no node can start a call with the old libraries.
+//
+// Cluster-mode clients send these commands to every node, so on the cluster-mode port it is not an error if the change
+// has already been applied.
+
+const (
+	errFlushOption   reply.Error = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
+	errRestorePolicy reply.Error = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
+)
+
+var errLibrariesFull = reply.Error(fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
+
+// swapRetryInterval is how long a change waits before it is retried, so that this node can learn of the change that
+// committed first.
+const swapRetryInterval = 5 * time.Millisecond
+
+// libraryEdit returns the libraries that result from a command, or a reply.Error. It may be called more than once.
+type libraryEdit func(current *script.Functions) (*script.Functions, error)
+
+// libraryReader returns the libraries that a command supplies. The first call compiles and runs their code, so it must
+// not be made on an event loop.
+type libraryReader func() (*script.Functions, error)
+
+func codeReader(srv *session.Server, code string) libraryReader {
+	return sync.OnceValues(func() (*script.Functions, error) {
+		if len(code) > catalog.MaxLibraryBytes {
+			return nil, errLibrariesFull
+		}
+		return srv.Env.Scripts.ReadLibraries([]string{code})
+	})
+}
+
+func payloadReader(srv *session.Server, payload []byte) libraryReader {
+	payload = bytes.Clone(payload)
+	return sync.OnceValues(func() (*script.Functions, error) {
+		codes, err := rdb.ReadLibraries(payload)
+		if err != nil {
+			return nil, err
+		}
+		size := 0
+		for _, code := range codes {
+			size += len(code)
+		}
+		if size > catalog.MaxLibraryBytes {
+			return nil, errLibrariesFull
+		}
+		return srv.Env.Scripts.RestoreLibraries(codes)
+	})
+}
+
+func prepareLoad(srv *session.Server, args [][]byte) func() any {
+	return codeReader(srv, string(args[len(args)-1])).prepare
+}
+
+func prepareRestore(srv *session.Server, args [][]byte) func() any {
+	return payloadReader(srv, args[2]).prepare
+}
+
+// prepare makes the first call to the reader and returns the reader, which caches the result.
+func (read libraryReader) prepare() any {
+	_, _ = read()
+	return read
+}
+
+// readerOf returns the reader that the transaction has prepared, or a new one outside a transaction.
+func readerOf(r *session.LocalCall, create func() libraryReader) libraryReader {
+	if r.Tx != nil {
+		return r.Tx.Prepared.(libraryReader)
+	}
+	return create()
+}
+
+func functionLoad(s *session.Session, r *session.LocalCall) {
+	last := len(r.Args) - 1
+	for i := 2; i < last; i++ {
+		if !handler.ArgIs(r, i, "replace") {
+			r.Out.Error(reply.Error("ERR Unknown option given: " + handler.OneLine(r.Args[i])))
+			return
+		}
+	}
+	if len(r.Args[last]) > catalog.MaxLibraryBytes {
+		r.Out.Error(errLibrariesFull)
+		return
+	}
+	code, replace, idempotent := string(r.Args[last]), last > 2, s.Port.ClusterMode
+	name, err := script.LibraryName(code)
+	if err != nil {
+		r.Out.Error(libraryError(s.Server, err))
+		return
+	}
+	read := readerOf(r, func() libraryReader { return codeReader(s.Server, code) })
+	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(current *script.Functions) (*script.Functions, error) {
+		switch old := current.Library(name); {
+		case old != nil && old.Code == code && (replace || idempotent):
+			return current, nil
+		case old != nil && !replace:
+			return nil, reply.Error("ERR Library '" + name + "' already exists")
+		}
+		added, err := read()
+		if err != nil {
+			return nil, err
+		}
+		return current.With(added, replace)
+	})
+}
+
+func functionDelete(s *session.Session, r *session.LocalCall) {
+	name, idempotent := string(r.Args[2]), s.Port.ClusterMode
+	changeFunctions(s, r, (*reply.Writer).OK, func(current *script.Functions) (*script.Functions, error) {
+		if idempotent && current.Library(name) == nil {
+			return current, nil
+		}
+		return current.Without(name)
+	})
+}
+
+func functionFlush(s *session.Session, r *session.LocalCall) {
+	switch {
+	case len(r.Args) > 3:
+		r.Out.Error(handler.ErrBadSubcommand("FUNCTION", r.Args[1]))
+	case len(r.Args) == 3 && !handler.ArgIs(r, 2, "sync") && !handler.ArgIs(r, 2, "async"):
+		r.Out.Error(errFlushOption)
+	default:
+		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) { return &script.Functions{}, nil })
+	}
+}
+
+func functionRestore(s *session.Session, r *session.LocalCall) {
+	given := len(r.Args) == 4
+	flush, replace := given && handler.ArgIs(r, 3, "flush"), given && handler.ArgIs(r, 3, "replace")
+	switch {
+	case len(r.Args) > 4:
+		r.Out.Error(handler.ErrBadSubcommand("FUNCTION", r.Args[1]))
+		return
+	case given && !flush && !replace && !handler.ArgIs(r, 3, "append"):
+		r.Out.Error(errRestorePolicy)
+		return
+	}
+	idempotent := s.Port.ClusterMode
+	read := readerOf(r, func() libraryReader { return payloadReader(s.Server, r.Args[2]) })
+	changeFunctions(s, r, (*reply.Writer).OK, func(current *script.Functions) (*script.Functions, error) {
+		added, err := read()
+		switch {
+		case err != nil || flush:
+			return added, err
+		case idempotent && current.Includes(added):
+			return current, nil
+		}
+		return current.With(added, replace)
+	})
+}
+
+// changeFunctions runs a command that changes the libraries, and calls done to write its reply. Inside a transaction,
+// the change is at first visible only to the commands that follow. The command then runs again after the transaction to
+// apply it; see session.Command.AlsoInTx.
+func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.Writer), edit libraryEdit) {
+	if r.Tx != nil {
+		if next, err := edit(r.Tx.Functions()); err == nil {
+			r.Tx.UseFunctions(next)
+		}
+		return
+	}
+	var version uint64
+	swap := func(ctx context.Context) (err error) {
+		version, err = swapFunctions(ctx, s.Server, edit)
+		return err
+	}
+	// Wait for an unresponsive node until its lease has expired. It cannot renew the lease until it has applied the
+	// change.
+	allApplied := func(a session.PeerReplies) bool {
+		applied := 0
+		a.Each(func(_ topology.MemberNumber, v reply.Value) {
+			if uint64(v.Int) >= version {
+				applied++
+			}
+		})
+		return applied == len(a)
+	}
+	handler.RunCatalogOp(s, r, handler.CatalogTimeout, swap, func(r *session.LocalCall, err error) {
+		switch {
+		case err != nil:
+			r.Out.Error(libraryError(s.Server, err))
+		case version == 0: // there never were any
+			done(r.Out)
+		default:
+			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { done(r.Out) })
+		}
+	})
+}
+
+// swapFunctions applies edit to the libraries in the catalog and on this node, and returns their resulting version.
+func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
+	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
+		if srv.Fenced() { // this node's libraries may be stale
+			continue
+		}
+		current := srv.Env.Scripts.Functions()
+		next, err := edit(current)
+		if err != nil || slices.Equal(current.Codes(), next.Codes()) {
+			return current.Version, err
+		}
+		// Enforced even without a catalog, so that the node can load its own snapshot.
+		if next.Bytes() > catalog.MaxLibraryBytes {
+			return 0, errLibrariesFull
+		}
+		var swapped bool
+		if c, ok := srv.Cluster.(session.FunctionStore); ok {
+			swapped, err = c.SwapFunctions(ctx, current, next)
+		} else {
+			swapped = srv.Env.Scripts.SetFunctions(current.Version+1, next)
+		}
+		if swapped || err != nil {
+			return current.Version + 1, err
+		}
+	}
+	return 0, reply.Error("CLUSTERDOWN This node has lost quorum; the libraries were not changed")
+}
+
+// functionVersionForPeer replies with the version of this node's libraries.
+func functionVersionForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(srv.Env.Scripts.Functions().Version))
+}
+
+// libraryError converts the error from a library change to an error reply.
+func libraryError(srv *session.Server, err error) reply.Error {
+	switch {
+	case errors.Is(err, catalog.TooLarge):
+		return errLibrariesFull
+	case errors.Is(err, rdb.ErrFooter):
+		return "ERR DUMP payload version or checksum are wrong"
+	}
+	return handler.ClientError(srv, err)
+}

@@ -1,0 +1,193 @@
+package scripting
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// The script cache is cluster-wide: a script that any node has cached can be run on every node. SCRIPT LOAD and SCRIPT
+// FLUSH reach all nodes before they reply. They also update the catalog, if it stores scripts, for nodes that join
+// later.
+
+// scriptStoreTimeout is how long SCRIPT LOAD waits for the catalog. After a timeout, the script is still sent to all
+// current nodes.
+const scriptStoreTimeout = 3 * time.Second
+
+func scriptExists(s *session.Session, r *session.LocalCall) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		found := make([]bool, len(r.Args)-2)
+		for i, sha := range r.Args[2:] {
+			found[i] = s.Server.HasScript(sha)
+		}
+		for _, t := range a {
+			i := 0
+			if t.Reply != nil {
+				reply.Elements(t.Reply, func(v reply.Value) {
+					found[i] = found[i] || v.Int != 0
+					i++
+				})
+			}
+		}
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && slices.Contains(found, false) {
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache could not be checked"))
+			return
+		}
+		writeFlags(r.Out, found)
+	})
+}
+
+func scriptExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	found := make([]bool, len(args)-2)
+	for i, sha := range args[2:] {
+		_, _, found[i] = srv.Env.Scripts.Script(sha)
+	}
+	writeFlags(w, found)
+}
+
+func writeFlags(w *reply.Writer, flags []bool) {
+	w.Array(len(flags))
+	for _, on := range flags {
+		if on {
+			w.Int(1)
+		} else {
+			w.Int(0)
+		}
+	}
+}
+
+func scriptFlush(s *session.Session, r *session.LocalCall) {
+	if len(r.Args) > 3 || len(r.Args) == 3 && !handler.ArgIs(r, 2, "sync") && !handler.ArgIs(r, 2, "async") {
+		r.Out.Error(errScriptFlushOption)
+		return
+	}
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	if !ok || r.Tx != nil {
+		flushScriptCaches(s, r, 0)
+		return
+	}
+	var epoch uint64
+	flush := func(ctx context.Context) (err error) {
+		epoch, err = lib.FlushScripts(ctx)
+		return err
+	}
+	handler.RunCatalogOp(s, r, handler.CatalogTimeout, flush, func(r *session.LocalCall, err error) {
+		if err != nil {
+			r.Out.Error(handler.ClientError(s.Server, err))
+			return
+		}
+		flushScriptCaches(s, r, epoch)
+	})
+}
+
+// flushScriptCaches empties the script cache on all nodes. It repeats the flush until every node has reached the
+// catalog epoch at which the stored scripts were removed, because a node that is behind could refill its cache from the
+// catalog.
+func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
+	if len(s.Server.Peers()) == 0 || r.Tx != nil {
+		s.Server.Env.Scripts.Flush()
+		r.Out.OK()
+		return
+	}
+	topo := s.Server.Env.Topology
+	flushed := func(a session.PeerReplies) bool {
+		all := topo.Load().Epoch >= epoch
+		a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && uint64(v.Int) >= epoch })
+		return all
+	}
+	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.PeerReplies) {
+		s.Server.Env.Scripts.Flush()
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache may not have been flushed"))
+			return
+		}
+		r.Out.OK()
+	})
+}
+
+// scriptFlushForPeer empties this node's script cache, and replies with the topology epoch that it read before doing
+// so.
+func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(srv.Env.Topology.Load().Epoch))
+	srv.Env.Scripts.Flush()
+}
+
+// loadResult is the outcome of compiling and caching a script.
+type loadResult struct {
+	sha string
+	err error // a reply.Error
+}
+
+func loadScript(srv *session.Server, body []byte) (result loadResult) {
+	result.sha, result.err = srv.Env.Scripts.Load(body)
+	return result
+}
+
+// prepareScriptLoad returns a function that loads the script if compiling it is too slow for an event loop, and nil
+// otherwise.
+func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
+	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
+		return nil
+	}
+	body := bytes.Clone(args[2])
+	return func() any { return loadScript(srv, body) }
+}
+
+func scriptLoad(s *session.Session, r *session.LocalCall) {
+	distribute := func(r *session.LocalCall, v any) { distributeScript(s, r, v.(loadResult)) }
+	if r.Tx != nil && r.Tx.Prepared != nil {
+		distribute(r, r.Tx.Prepared)
+	} else if work := prepareScriptLoad(s.Server, r.Args); work != nil && r.Tx == nil {
+		r.Async(s, func(done func(any)) { go func() { done(work()) }() }, distribute)
+	} else {
+		distribute(r, loadScript(s.Server, r.Args[2]))
+	}
+}
+
+// lastWarningMinute limits the warnings about scripts that the catalog failed to store to one per minute.
+var lastWarningMinute atomic.Int64
+
+// distributeScript sends a script that this node has loaded to the catalog and the other nodes, and then replies.
+func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
+	if loaded.err != nil {
+		r.Out.Error(handler.ClientError(s.Server, loaded.err))
+		return
+	}
+	// A node that does not respond fetches the script when it first needs to run it.
+	sendToPeers := func(r *session.LocalCall) {
+		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
+	}
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	if !ok || r.Tx != nil {
+		sendToPeers(r)
+		return
+	}
+	if _, stored := lib.Script(loaded.sha); stored {
+		sendToPeers(r)
+		return
+	}
+	body := bytes.Clone(r.Args[2])
+	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
+	handler.RunCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
+		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
+			slog.Warn("script not stored in the catalog; it will be lost once all current nodes have restarted",
+				"sha1", loaded.sha, "error", err)
+		}
+		sendToPeers(r)
+	})
+}
+
+// scriptLoadForPeer caches a script that a peer has compiled. This node compiles the script when it first runs it.
+func scriptLoadForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	scripts := srv.Env.Scripts
+	scripts.AddFromPeer(args[2], scripts.Generation(), true)
+	w.OK()
+}

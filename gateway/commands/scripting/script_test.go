@@ -1,0 +1,255 @@
+package scripting_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+const (
+	endless  = "while true do end"
+	busy     = "-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+	notBusy  = "-NOTBUSY No scripts in execution right now."
+	internal = "-ERR internal error: the command failed and may have been partially executed"
+)
+
+func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
+
+// until repeats a command until its reply starts with want.
+func until(c *servertest.Client, line, want string) {
+	c.T.Helper()
+	for end := time.Now().Add(servertest.Timeout); ; time.Sleep(time.Millisecond) {
+		got := c.Do(line)
+		if strings.HasPrefix(got, want) {
+			return
+		}
+		if time.Now().After(end) {
+			c.T.Fatalf("%s: timed out with reply %s, want %s", line, got, want)
+		}
+	}
+}
+
+func expectKilled(c *servertest.Client) {
+	c.T.Helper()
+	if got := c.Read(); !strings.HasPrefix(got, "-ERR Script killed by user with SCRIPT KILL... script: ") {
+		c.T.Errorf("the killed script replied %s", got)
+	}
+}
+
+const unkillable = "-UNKILLABLE Sorry the script already executed write commands against the dataset. "
+
+// startUnkillableScript makes writer run an endless script that has written. If SCRIPT KILL arrives before the script's
+// write, the script is started again.
+func startUnkillableScript(c *servertest.Client, writer *servertest.Client) {
+	c.T.Helper()
+	begin := func() { writer.SendArgs("EVAL", "redis.call('set', 'x', '1') "+endless, "0") }
+	begin()
+	for end := time.Now().Add(servertest.Timeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		switch got := c.Do("SCRIPT KILL"); {
+		case strings.HasPrefix(got, unkillable):
+			return
+		case got == "+OK":
+			expectKilled(writer)
+			begin()
+		}
+	}
+	c.T.Fatal("timed out waiting for the script to write")
+}
+
+// An endless script does not block other clients, even with a single event loop and a single shard.
+func TestEndlessScript(t *testing.T) {
+	g := servertest.Start(t, oneShard)
+	script, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	other.Expect("SCRIPT KILL", notBusy)
+	script.SendArgs("EVAL", endless, "0")
+	other.Expect("SET k v", "+OK")
+	other.Expect("MSET a 1 b 2", "+OK")
+	other.Expect("EVAL return{KEYS[1]} 1 k", `["k"]`)
+	until(other, "SCRIPT KILL", "+OK")
+	expectKilled(script)
+	other.Expect("SCRIPT KILL", notBusy)
+	script.Expect("GET k", `"v"`)
+
+	script.SendArgs("EVAL", "while true do pcall(function() while true do redis.call('get', 'k') end end) end", "0")
+	until(other, "SCRIPT KILL", "+OK")
+	expectKilled(script)
+}
+
+func TestKillScriptOfDisconnectedClient(t *testing.T) {
+	g := servertest.Start(t, oneShard)
+	gone, killed, other := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	gone.SendArgs("EVAL", endless, "0")
+	gone.Conn.Close()
+	until(other, "SCRIPT KILL", "+OK")
+	until(other, "SCRIPT KILL", notBusy)
+	id := killed.Do("CLIENT ID")
+	killed.SendArgs("EVAL", endless, "0")
+	other.Expect("CLIENT KILL ID "+id[1:], ":1")
+	until(other, "SCRIPT KILL", "+OK")
+	until(other, "SCRIPT KILL", notBusy)
+}
+
+func TestBusyReplies(t *testing.T) {
+	g := servertest.Start(t)
+	script, other, queued := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	other.Expect("CONFIG SET lua-time-limit 1", "+OK")
+	queued.Expect("MULTI", "+OK")
+	queued.Expect("SET k v", "+QUEUED")
+	script.SendArgs("EVAL", endless, "0")
+	until(other, "PING", busy)
+	other.Expect("GET k", busy)
+	other.Expect("EVAL return 0", busy)
+	other.Expect("SCRIPT EXISTS x", busy)
+	other.Expect("SHUTDOWN", busy)
+	other.Expect("MULTI", "+OK")
+	other.Expect("SET k v", busy)
+	queued.Expect("EXEC", "-EXECABORT Transaction discarded because of: "+busy[1:])
+	queued.Expect("SCRIPT KILL", "+OK")
+	expectKilled(script)
+	other.Expect("SET k v", "+QUEUED")
+	other.Expect("EXEC", "-EXECABORT Transaction discarded because of previous errors.")
+	other.Expect("GET k", "nil")
+	queued.Expect("EXEC", "-ERR EXEC without MULTI")
+}
+
+// SCRIPT KILL kills the scripts of all clients, except for scripts that have written.
+func TestKillManyScripts(t *testing.T) {
+	g := servertest.Start(t)
+	a, b, writer, other := servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g), servertest.Dial(t, g)
+	other.Expect("CONFIG SET busy-reply-threshold 1", "+OK")
+	for _, c := range []*servertest.Client{a, b} {
+		c.SendArgs("EVAL", endless, "0")
+	}
+	both := make(chan struct{}, 2)
+	for _, c := range []*servertest.Client{a, b} {
+		go func() {
+			expectKilled(c)
+			both <- struct{}{}
+		}()
+	}
+	for ended := 0; ended < 2; { // one script may start slightly later
+		other.Do("SCRIPT KILL")
+		select {
+		case <-both:
+			ended++
+		case <-time.After(time.Millisecond):
+		}
+	}
+	until(other, "SCRIPT KILL", notBusy)
+	other.Expect("CONFIG SET busy-reply-threshold 0", "+OK")
+	startUnkillableScript(other, writer)
+	other.Expect("SET y 1", "+OK")
+}
+
+// Stopping a node kills all of its scripts, including those that have written.
+func TestStopEndsScripts(t *testing.T) {
+	g := servertest.Start(t)
+	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
+	startUnkillableScript(other, c)
+	g.Node.Env.ScriptTracker.KillAll()
+	expectKilled(c)
+	if n, _ := g.Node.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
+		t.Errorf("%d scripts are still running", n)
+	}
+}
+
+// A DEBUG subcommand that reads shards also works in a transaction that runs by messages.
+func TestDebugInSlowTransaction(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("MULTI", "+OK")
+	c.Expect("SET k v", "+QUEUED")
+	c.SendArgs("EVAL", "for i = 1, 1000000 do end return 1", "0")
+	c.Read()
+	c.Expect("DEBUG OBJECT k", "+QUEUED")
+	c.Expect("DEBUG OBJECT nokey", "+QUEUED")
+	c.Match("EXEC", `^\[\+OK :1 \+Value at:.* -ERR no such key\]$`)
+}
+
+func TestRandomNumbersDiffer(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	seen := map[string]bool{}
+	for range 20 {
+		c.SendArgs("EVAL", "return tostring(math.random())", "0")
+		seen[c.Read()] = true
+	}
+	if len(seen) != 20 {
+		t.Errorf("20 scripts produced only %d distinct numbers: %v", len(seen), seen)
+	}
+}
+
+// nodeWithPanickingCommand starts a node that has a local command, STUMBLE, which panics.
+func nodeWithPanickingCommand(t *testing.T) *server.Gateway {
+	t.Helper()
+	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
+	before := commands.Commands
+	defer func() { commands.Commands = before }()
+	commands.Commands = append(slices.Clone(before), session.Command{Spec: &spec, Run: func(_ *session.Session, r *session.LocalCall) {
+		r.Out.Array(2)
+		panic("stumbled")
+	}})
+	return servertest.Start(t)
+}
+
+func TestPanicFailsOnlyOneCommand(t *testing.T) {
+	g := nodeWithPanickingCommand(t)
+	c := servertest.Dial(t, g)
+	for _, line := range []string{"SET k 1", "STUMBLE", "GET k", "STUMBLE", "PING"} {
+		c.Send(line)
+	}
+	for _, want := range []string{"+OK", internal, `"1"`, internal, "+PONG"} {
+		if got := c.Read(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	c.Expect("MULTI", "+OK")
+	c.Expect("SET k 2", "+QUEUED")
+	c.Expect("STUMBLE", "+QUEUED")
+	c.Expect("GET k", "+QUEUED")
+	c.Expect("EXEC", "[+OK "+internal+` "2"]`)
+	c.SendArgs("EVAL", "return redis.pcall('stumble')", "0")
+	if got := c.Read(); !strings.HasPrefix(got, internal) {
+		t.Errorf("in an inline script: got %s", got)
+	}
+	c.SendArgs("EVAL", "for i = 1, 1000000 do end return redis.pcall('stumble')", "0")
+	if got := c.Read(); !strings.HasPrefix(got, internal) {
+		t.Errorf("in a script that runs by messages: got %s", got)
+	}
+	if n := g.Server.Stats.Recovered.Load(); n != 5 {
+		t.Errorf("counted %d panics, want 5", n)
+	}
+}
+
+// When the node is out of memory, a script's commands that need memory are rejected, unless the script has already
+// written.
+func TestScriptsRespectMaxMemory(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("CONFIG SET maxmemory 1", "+OK")
+	const oom = "OOM command not allowed"
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if strings.Contains(c.Do("SET k v"), "OOM") {
+			break // memory usage has been sampled
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("maxmemory was never enforced")
+		}
+	}
+	for script, refused := range map[string]bool{
+		"return redis.call('set',KEYS[1],'v')":                               true,
+		"redis.call('get',KEYS[1]); return redis.call('set',KEYS[1],'v')":    true,
+		"redis.call('del',KEYS[1]); return redis.call('set',KEYS[1],'v').ok": false,
+	} {
+		c.SendArgs("EVAL", script, "1", "k")
+		if got := c.Read(); strings.Contains(got, oom) != refused {
+			t.Errorf("%s: %s", script, got)
+		}
+	}
+	c.Expect("CONFIG SET maxmemory 0", "+OK")
+}
