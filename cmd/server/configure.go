@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -120,8 +120,8 @@ func (a *settingsApplier) Apply(s *config.Snapshot) {
 	g.Node.Env.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &g.Server.Metrics.Latency; threshold > 0 {
 		g.Node.Env.Memory.SetLatencyHook(func(all, longest time.Duration) {
-			l.Record(session.EvictionCycleEvent, all, threshold)
-			l.Record(session.EvictionDelEvent, longest, threshold)
+			l.Record(stats.EvictionCycleEvent, all, threshold)
+			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
 	g.Server.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })

@@ -59,7 +59,7 @@ func (v *mover) run() {
 func (v *mover) step(ev events) {
 	defer func() {
 		if p := recover(); p != nil {
-			v.g.Server.RecordPanic(p)
+			v.g.Server.Stats.RecordPanic(p)
 		}
 	}()
 	if ev.assignment != nil {

@@ -30,7 +30,7 @@ func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
 		EncodeScriptCalls: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
 			return g.Server.EncodeScriptCalls(dst, calls)
 		},
-		OnPanic: g.Server.RecordPanic, Fenced: g.Server.Fenced,
+		OnPanic: g.Server.Stats.RecordPanic, Fenced: g.Server.Fenced,
 		AcceptReplication: func(from *topology.Member, c net.Conn) {
 			if p := g.storage.replication; p != nil {
 				p.Accept(from, c)

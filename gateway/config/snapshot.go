@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -48,7 +49,7 @@ func (s *Store) limits() *session.Limits {
 		Replication:   s.replication(),
 		Debug:         session.DebugAccess(s.number("enable-debug-command")),
 		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
-		Slow: session.SlowLimits{
+		Slow: stats.SlowLimits{
 			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),
 			SpikeMillis: s.number("latency-monitor-threshold"), Tracking: s.enabled("latency-tracking"),
 		},

@@ -145,7 +145,7 @@ func (b *blockedCommand) cleanUp() {
 		return
 	}
 	s.blocked = nil
-	s.router.excludeBlockedTime(b.began)
+	s.excludeBlockedTime(b.began)
 	s.Conn.CloseOnHangup = false
 	s.Server.Stats.Blocked.Add(-1)
 	if b.timer != nil {

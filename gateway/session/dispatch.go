@@ -18,7 +18,6 @@ type router struct {
 	outOfMemory    bool          // the node was out of memory when the command started
 	oom            reply.Error   // the error for script commands that add data, or "" if they are allowed
 	scriptsFetched bool          // peers have already been queried for the command's scripts
-	timing         *timing       // timing of the command that the client is waiting for, or nil
 	pendingMonitor [][]byte      // the EXEC to send to MONITOR clients once it has finished
 }
 
@@ -92,7 +91,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 		r.unlockShard()
 		s.inflight.postToShard(h, req)
 	default:
-		s.w.inline++
+		s.w.stats.Inline++
 		if info.Flags&command.Write != 0 && s.Server.admission.handoffs.started.Load() != handoffsBefore {
 			r.deferReplyForHandoffs(info, start)
 		}
@@ -203,7 +202,7 @@ func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
 	}
 	r.s.Conn.W.After = max(r.s.Conn.W.After, out.After)
 	if out.Errs > 0 {
-		r.s.w.countErrors(nil, out.Buf, out.Errs)
+		r.s.w.stats.CountErrors(nil, out.Buf, out.Errs)
 	}
 	then(out)
 }
@@ -214,7 +213,7 @@ func (r *router) runInline(call *saga.Call) (done bool) {
 	w, start := r.s.w, len(call.Out.Buf)
 	defer func() {
 		if p := recover(); p != nil {
-			w.srv.RecordPanic(p)
+			w.srv.Stats.RecordPanic(p)
 			reason := reply.ErrInternal
 			if w.runner != nil && w.runner.RolledBack() {
 				reason = saga.ErrRolledBack
@@ -266,7 +265,7 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 	s.router.finishCommand()
 	s.Replies.write(out.Buf)
 	if out.Errs > 0 {
-		if s.w.countErrors(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
+		if s.w.stats.CountErrors(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
 			s.tx.countFailed(out.Buf)
 		}
 	}
@@ -276,9 +275,9 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 
 // finishCommand completes the timing and MONITOR output of the command that the client was waiting for.
 func (r *router) finishCommand() {
-	t := r.timing
-	r.timing = nil
-	r.finishTiming(t)
+	t := r.s.timing
+	r.s.timing = nil
+	r.s.finishTiming(t)
 	if r.pendingMonitor != nil {
 		r.s.feedMonitors(r.s.DB, r.pendingMonitor)
 		r.pendingMonitor = nil
@@ -314,7 +313,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 	start := len(out.Buf)
 	defer func() { // the saga needs a reply even if the handler panics
 		if p := recover(); p != nil {
-			s.Server.RecordPanic(p)
+			s.Server.Stats.RecordPanic(p)
 			out.Buf = out.Buf[:start]
 			out.Error(reply.ErrInternal)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -55,7 +56,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		shard.Mailbox.Unlock()
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
-	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})
+	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000}})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {

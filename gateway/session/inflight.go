@@ -59,16 +59,16 @@ func (f *inflight) complete(ticket uint64, out []byte) {
 		return
 	}
 	f.markReturned(a)
-	s.router.finishTiming(a.timing)
+	s.finishTiming(a.timing)
 	if a.flushInvalidations != nil {
 		a.flushInvalidations()
 	}
 	a.timing, a.flushInvalidations = nil, nil
 	if len(out) > 0 && out[0] == '-' {
-		s.w.countErrors(a.info, out, 1)
+		s.w.stats.CountErrors(a.info, out, 1)
 	} else if isExec(a.info) {
 		if n := s.tx.countFailed(out); n > 0 {
-			s.w.countErrors(nil, out, n)
+			s.w.stats.CountErrors(nil, out, n)
 		}
 	}
 	r.complete(ticket, out)

@@ -42,7 +42,7 @@ func (in *input) beginLargeArg(c *eventloop.Conn, w *worker, rest []byte) (consu
 	if size == 0 {
 		return 0
 	}
-	w.netIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
+	w.stats.NetIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
 	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.Arriving)
 	return len(rest)
 }
@@ -55,7 +55,7 @@ func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
 	e, all := in.largeArg.Take()
 	in.extents = append(in.extents, e)
 	in.largeArgBytes += len(all)
-	w.netIn += uint64(len(all))
+	w.stats.NetIn += uint64(len(all))
 	n := len(all) - crlfLen
 	in.parser.Attach(e.Offer(all[:n:n]))
 	return true

@@ -143,7 +143,7 @@ func (s *Session) flushInvalidations() {
 	for i := range list {
 		list[i].write(out, s.Subs > 0)
 	}
-	s.w.netOut += uint64(len(out.Buf) - from)
+	s.w.stats.NetOut += uint64(len(out.Buf) - from)
 	if s.Replies.markImmediate(); s.Replies.len() == 0 {
 		s.Replies.ProtectOutput()
 	}

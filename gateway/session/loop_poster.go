@@ -63,7 +63,7 @@ func (p *loopPoster) close() {
 func (p *loopPoster) runGuarded(f func()) {
 	defer func() {
 		if v := recover(); v != nil {
-			p.server.RecordPanic(v)
+			p.server.Stats.RecordPanic(v)
 			if !p.closed.Load() {
 				p.conn.Close()
 			}

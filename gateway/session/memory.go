@@ -55,6 +55,14 @@ func (srv *Server) clientBytes() int64 { return srv.Memory.clients.Load() + srv.
 // UsedMemory returns the value of used_memory, which is the node's data plus its overhead.
 func (srv *Server) UsedMemory() int64 { return srv.Env.Memory.Used() + srv.Overhead().Total() }
 
+// Sample measures memory usage and rates. It is called a few times per second. now is in Unix milliseconds.
+func (srv *Server) Sample(now int64) {
+	if srv.Env.Memory.Limited() {
+		srv.recountClientMemory()
+	}
+	srv.Samples.Sample(now, srv.UsedMemory(), srv.ClientCount())
+}
+
 const (
 	// bufferGranularity is the unit in which client memory is counted, so that a typical iteration does not change the
 	// shared total.
@@ -92,6 +100,5 @@ func (srv *Server) recountClientMemory() {
 		s.setMemoryUsage(info.limitedBytes(info.Unsent) - int64(info.LargeArgSize))
 		unread, unsent = max(unread, info.Unread), max(unsent, info.Unsent)
 	}
-	srv.Samples.unread.Store(int64(unread))
-	srv.Samples.unsent.Store(int64(unsent))
+	srv.Samples.SetBuffers(int64(unread), int64(unsent))
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -16,7 +17,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	shown := argbuf.Clone(redacted(info, args)) // a shard may take ownership of large arguments
+	shown := argbuf.Clone(stats.Redacted(info, args)) // a shard may take ownership of large arguments
 	if info.Flags&command.SkipMonitor != 0 {
 		s.feedMonitors(s.DB, shown)
 		s.run(info, args)
@@ -40,7 +41,7 @@ func (s *Session) monitorQueue(queue []saga.Queued, db int) {
 			db = int(n)
 		}
 		if q.Cmd.Flags&command.Admin == 0 {
-			s.feedMonitors(db, redacted(q.Cmd, q.Args))
+			s.feedMonitors(db, stats.Redacted(q.Cmd, q.Args))
 		}
 	}
 }

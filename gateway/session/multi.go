@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -126,18 +127,18 @@ func exec(s *Session, r *LocalCall) {
 	t.recordCommands(q.commands)
 	if len(watches) == 0 && len(later) == 0 {
 		s.countQueue(q.commands, db)
-		ticket, start, from, errs := s.Replies.nextTicket(), s.w.lastTimedStart, len(r.Out.Buf), r.Out.Errs
+		ticket, start, from, errs := s.Replies.nextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
 		s.router.runCall(call, nil) // runCall copies any data that it needs after returning
 		if r.Out.Errs > errs {
 			t.countFailed(r.Out.Buf[from:])
 		}
-		if s.input.settings.Slow.enabled() {
-			s.router.submitSlowlog(ticket, start, time.Since(start), q.appendSlowlogArgs)
+		if s.input.settings.Slow.Enabled() {
+			s.submitSlowlog(ticket, start, time.Since(start), q.appendSlowlogArgs)
 		}
 		s.w.recycleQueue(q)
 		return
 	}
-	start := s.w.lastTimedStart
+	start := s.w.stats.LastStart()
 	// The shards must keep the watches until the saga has checked them.
 	s.router.runCall(call, func(out *reply.Writer) {
 		s.Server.unwatch(watches)
@@ -145,8 +146,8 @@ func exec(s *Session, r *LocalCall) {
 			s.countQueue(q.commands, db)
 			t.countFailed(out.Buf)
 		}
-		if s.input.settings.Slow.enabled() {
-			s.router.finishTiming(&timing{start: start, args: q.appendSlowlogArgs(nil)})
+		if s.input.settings.Slow.Enabled() {
+			s.finishTiming(&stats.Timing{Start: start, Args: q.appendSlowlogArgs(nil)})
 		}
 		if len(later) == 0 {
 			s.Conn.W.Raw(out.Buf)
@@ -160,7 +161,7 @@ func exec(s *Session, r *LocalCall) {
 // is the database in which the transaction starts.
 func (s *Session) countQueue(queue []saga.Queued, db int) {
 	for i := range queue {
-		s.w.count(queue[i].Cmd)
+		s.w.stats.Count(queue[i].Cmd)
 	}
 	if s.Server.Env.Monitored.Load() {
 		s.monitorQueue(queue, db)
@@ -251,4 +252,9 @@ func (srv *Server) unwatch(watches []saga.Watch) {
 	if len(watches) > 0 {
 		srv.Sagas.Unwatch(watches)
 	}
+}
+
+// appendSlowlogArgs appends the transaction's arguments for SLOWLOG.
+func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
+	return stats.AppendLoggedQueue(to, q.commands)
 }

@@ -80,7 +80,7 @@ func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func(
 		storeReply := func(out *reply.Writer) {
 			parts[p.index] = out.Buf
 			if out.Errs > 0 {
-				s.w.countErrors(owned.Cmd, out.Buf, out.Errs)
+				s.w.stats.CountErrors(owned.Cmd, out.Buf, out.Errs)
 			}
 		}
 		owned.Out = &reply.Writer{Proto: s.Conn.W.Proto}

@@ -43,8 +43,8 @@ func (s *Session) Data(in []byte) (consumed int) {
 	if s.Server.admission.draining.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
-	s.w.netIn += uint64(consumed)
-	s.w.netOut += uint64(max(0, len(s.Conn.W.Buf)-start))
+	s.w.stats.NetIn += uint64(consumed)
+	s.w.stats.NetOut += uint64(max(0, len(s.Conn.W.Buf)-start))
 	s.router.unlockShard()
 	s.w.lookahead.reset()
 	s.input.size = 0
@@ -125,7 +125,7 @@ func (s *Session) handleCommand(args [][]byte) {
 		s.run(info, args)
 	}
 	if out.Errs > errs {
-		s.w.countErrors(info, out.Buf[start:], out.Errs-errs)
+		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
 	}
 	if !s.Conn.Paused() { // otherwise replyAndResume applies the mode
 		s.Replies.applyReplyMode()
@@ -189,7 +189,7 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 		s.tx.queue.failed = true
 	}
 	if info != nil {
-		s.w.metrics.counter(info).rejected++
+		s.w.stats.CountRejected(info)
 		if info.Spec == &execSpec {
 			s.tx.queue = nil
 			s.tx.unwatch()

@@ -124,7 +124,7 @@ func (srv *Server) AttachPeerNet(n *peer.Network) {
 func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			srv.RecordPanic(p)
+			srv.Stats.RecordPanic(p)
 			w := reply.Writer{}
 			w.Error(reply.ErrInternal)
 			out = w.Buf
@@ -330,7 +330,7 @@ func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Durati
 	}, func(r *LocalCall, _ any) {
 		s.Conn.CloseOnHangup = false
 		s.Server.Stats.Blocked.Add(-1)
-		s.router.excludeBlockedTime(began)
+		s.excludeBlockedTime(began)
 		then(r)
 	})
 }

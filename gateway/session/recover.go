@@ -1,9 +1,6 @@
 package session
 
 import (
-	"log/slog"
-	"runtime/debug"
-
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -12,12 +9,6 @@ import (
 
 // noCommand is the value of replyPosition.start while no command is running.
 const noCommand = -1
-
-// RecordPanic logs a recovered panic with its stack trace and counts it for INFO.
-func (srv *Server) RecordPanic(p any) {
-	slog.Error("command panicked", "panic", p, "stack", string(debug.Stack()))
-	srv.Stats.Recovered.Add(1)
-}
 
 // replyPosition identifies where the reply of the running command belongs.
 type replyPosition struct {
@@ -32,7 +23,7 @@ func (r *Replies) position() replyPosition { return replyPosition{len(r.out().Bu
 // the input cannot be trusted, so the connection is closed after the error. If the command was already sent elsewhere
 // or has paused the connection, a second reply could follow, so the connection is closed immediately.
 func (s *Session) handlePanic(p any, at replyPosition) {
-	s.Server.RecordPanic(p)
+	s.Server.Stats.RecordPanic(p)
 	switch {
 	case s.Conn.Paused() || at.start != noCommand && s.Replies.nextTicket() != at.ticket,
 		at.start == noCommand && s.Replies.len() > 0:
@@ -44,7 +35,7 @@ func (s *Session) handlePanic(p any, at replyPosition) {
 	default:
 		out := s.Replies.out()
 		s.router.replaceWithError(out, at.start, reply.ErrInternal)
-		s.w.countErrors(s.last, out.Buf[at.start:], 1)
+		s.w.stats.CountErrors(s.last, out.Buf[at.start:], 1)
 		s.Replies.applyReplyMode()
 		s.Replies.markImmediate()
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
@@ -34,9 +35,9 @@ type pendingReply struct {
 	deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
 	// allowance is engine.Probation if the command was in flight when the connection to its node broke.
 	allowance          engine.LimitClass
-	deadline           time.Time // when to stop retrying if the shard was not where the topology said
-	timing             *timing   // nil if the command is not timed
-	flushInvalidations func()    // ends the command's batch (see Tracker.Batch); may be nil
+	deadline           time.Time     // when to stop retrying if the shard was not where the topology said
+	timing             *stats.Timing // nil if the command is not timed
+	flushInvalidations func()        // ends the command's batch (see Tracker.Batch); may be nil
 }
 
 // These limits apply to the reorder buffer of each connection.

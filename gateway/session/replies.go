@@ -63,7 +63,7 @@ func (r *Replies) write(replies []byte) {
 	r.ProtectOutput()
 	r.conn.W.Buf = bulk.Append(r.conn.W.Buf, replies)
 	r.conn.W.After = max(r.conn.W.After, r.immediate.After)
-	r.w.netOut += uint64(len(replies))
+	r.w.stats.NetOut += uint64(len(replies))
 }
 
 // ProtectOutput exempts everything written so far from suppression by CLIENT REPLY, which does not apply to push
@@ -90,7 +90,7 @@ func (r *Replies) applyReplyMode() {
 // overLimit reports whether the unsent output exceeds client-output-buffer-limit for this client class. If so, it
 // counts a disconnection, and the caller must close the connection.
 func (r *Replies) overLimit(class int) bool {
-	stats, l := &r.w.srv.Stats, &r.w.srv.Limits.Load().Output[class]
+	totals, l := r.w.srv.Stats, &r.w.srv.Limits.Load().Output[class]
 	unsent := max(int64(len(r.conn.W.Buf)), r.conn.Unsent())
 	if l.Soft == 0 || unsent <= l.Soft {
 		r.softSince = 0
@@ -100,7 +100,7 @@ func (r *Replies) overLimit(class int) bool {
 	over := l.Hard > 0 && unsent > l.Hard ||
 		r.softSince > 0 && r.w.clock()-r.softSince > int64(l.SoftSeconds)*1000
 	if over && !r.conn.Closing() {
-		stats.OutputDisconnects.Add(1)
+		totals.OutputDisconnects.Add(1)
 	}
 	return over
 }

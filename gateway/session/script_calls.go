@@ -35,32 +35,10 @@ func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	}
 }
 
-// countScriptCalls counts the commands called by a script. They are not timed; each is assumed to have taken the
-// average time for that command.
+// countScriptCalls adds the commands called by a script to the node's statistics.
 func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
-	tracking := srv.Limits.Load().Slow.Tracking
-	batched := uint64(0) // consecutive calls of the same command are counted together
-	for i := range calls {
-		if calls[i].Error != nil {
-			srv.Stats.Errors.Add(1)
-			srv.Metrics.countErrors(calls[i].Error)
-		}
-		if calls[i].Cmd == nil {
-			continue
-		}
-		c := &srv.Metrics.byID[calls[i].Cmd.ID]
-		if calls[i].Rejected {
-			c.rejected.Add(1)
-			continue
-		}
-		if batched++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
-			c.recordLatency(c.average(), batched, tracking)
-			c.calls.Add(batched)
-			batched = 0
-		}
-		if calls[i].Failed {
-			c.failed.Add(1)
-		}
+	if n := srv.Metrics.CountScriptCalls(calls, srv.Limits.Load().Slow.Tracking); n > 0 {
+		srv.Stats.Errors.Add(n)
 	}
 }
 
@@ -136,7 +114,7 @@ func (t *transaction) countFailed(exec []byte) (failed uint64) {
 	}
 	for _, info := range t.running {
 		if rest[0] == '-' {
-			t.s.w.metrics.counter(info).failed++
+			t.s.w.stats.CountFailed(info)
 			failed++
 		}
 		rest = skipValue(rest)

@@ -125,9 +125,9 @@ func (r *router) redispatch(cmd *command.Info, args [][]byte) {
 	r.dispatch(cmd, args)
 	r.scriptsFetched = false
 	if w.Errs > errs {
-		s.w.countErrors(cmd, w.Buf[start:], w.Errs-errs)
+		s.w.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}
-	s.w.netOut += uint64(max(0, len(w.Buf)-start))
+	s.w.stats.NetOut += uint64(max(0, len(w.Buf)-start))
 	r.unlockShard()
 	if !s.Conn.Paused() {
 		s.Replies.applyReplyMode()

@@ -101,7 +101,7 @@ type Limits struct {
 	FullShards    []int // shards in the cluster that have reached data.Capacity; see ReportFullShards
 	Debug         DebugAccess
 	Output        [3]OutputLimit // client-output-buffer-limit by class
-	Slow          SlowLimits
+	Slow          stats.SlowLimits
 }
 
 // DebugAccess is the value of enable-debug-command.
@@ -123,7 +123,7 @@ type Config interface {
 	Set(pairs [][]byte) reply.Error
 	// Split validates pairs like Set, and separates the cluster-wide settings from the node-local ones. The
 	// cluster-wide values are normalized to the form that CONFIG GET returns.
-	Split(pairs [][]byte) (wide []string, owned [][]byte, err reply.Error)
+	Split(pairs [][]byte) (clusterWide []string, nodeLocal [][]byte, err reply.Error)
 	// Adopt applies cluster-wide settings, given as pairs of name and value. The error lists the settings that this
 	// node could not apply. All others are applied regardless.
 	Adopt(pairs []string) error
@@ -162,9 +162,9 @@ type Server struct {
 	// NonLoopback is true if the node listens on an address that other machines can reach. In protected mode, their
 	// clients are rejected unless a password is set.
 	NonLoopback bool
-	Stats       Stats
-	Metrics     CommandMetrics
-	Samples     Samples
+	Stats       *stats.Counters
+	Metrics     *stats.CommandMetrics
+	Samples     *stats.Sampler
 	Memory      MemoryStats
 	Started     time.Time
 	Ports       Ports
@@ -264,37 +264,23 @@ type Hub interface {
 	RemoveSession(s *Session)
 	// FeedMonitors sends a command to the MONITOR clients. by is the session that sent it, or nil if a script called
 	// it.
-	FeedMonitors(by *Session, db int, words [][]byte)
+	FeedMonitors(by *Session, db int, args [][]byte)
 	// Counts returns the number of subscribed clients on this node, and the numbers of channels, patterns and shard
 	// channels that they subscribe to. It may be called from any goroutine.
 	Counts() (clients, channels, patterns, shardChannels int)
 }
 
-// Stats holds the counters reported by INFO. Event loops update them once per iteration.
-type Stats struct {
-	Connections, Rejected    atomic.Uint64
-	Commands, Errors         atomic.Uint64
-	Inline, Messages, Posted atomic.Uint64
-	NetIn, NetOut            atomic.Uint64
-	Recovered                atomic.Uint64
-	Blocked                  atomic.Int64
-	OutputDisconnects        atomic.Uint64
-	QueryDisconnects         atomic.Uint64
-	EvictedClients           atomic.Uint64
-	// Arriving is the number of bytes received so far for large arguments of incomplete commands.
-	Arriving atomic.Int64
-}
-
 // NewServer returns a new server. The caller must set Limits, Engine and Hub before any session is opened.
 func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
+	totals, metrics := &stats.Counters{}, stats.NewCommandMetrics(env.Table)
 	srv := &Server{
 		Table: env.Table, Env: env, Sagas: sagas,
+		Stats: totals, Metrics: metrics, Samples: stats.NewSampler(totals, metrics, env),
 		commands: make([]Command, env.Table.Len()),
 		clients:  map[uint64]*Session{},
 		Started:  time.Now(),
 		RunID:    newRunID(),
 	}
-	srv.Metrics.init(env.Table)
 	srv.SetPorts(0, 0, false)
 	srv.lease.Store(math.MaxInt64)
 	env.OnScriptCalls = func(calls []saga.ScriptCall) {
@@ -321,18 +307,15 @@ func newRunID() string {
 
 // worker holds the state that the sessions of one event loop share.
 type worker struct {
-	srv            *Server
-	fenced         bool         // the node was fenced when the clock was last read
-	runner         *saga.Runner // created on first use
-	now            int64        // the last clock reading, in Unix milliseconds
-	clockRead      bool         // now was read in this iteration, after the current input arrived
-	loop           *peer.Loop
-	lookahead      lookahead
-	pools          reorderPools
-	metrics        loopMetrics
-	hot            hotKeySampler
-	lastTimedStart time.Time // start time of the most recently timed command
-	loopCounts
+	srv       *Server
+	fenced    bool         // the node was fenced when the clock was last read
+	runner    *saga.Runner // created on first use
+	now       int64        // the last clock reading, in Unix milliseconds
+	clockRead bool         // now was read in this iteration, after the current input arrived
+	loop      *peer.Loop
+	lookahead lookahead
+	pools     reorderPools
+	stats     *stats.Loop
 	scratch
 
 	coordinating int // in-flight calls that this loop coordinates
@@ -352,12 +335,9 @@ type scratch struct {
 	keys   []command.KeyPos
 }
 
-// loopCounts holds an event loop's counters for the current iteration. See Stats.
-type loopCounts struct{ commands, errors, inline, netIn, netOut uint64 }
-
 // NewWorker implements eventloop.Handler.
 func (srv *Server) NewWorker() any {
-	w := &worker{srv: srv, metrics: loopMetrics{byID: make([]loopCounter, srv.Env.Table.Len())}}
+	w := &worker{srv: srv, stats: stats.NewLoop(srv.Stats, srv.Metrics)}
 	if srv.PeerNet != nil {
 		w.loop = srv.PeerNet.NewLoop()
 	}
@@ -375,8 +355,8 @@ func (srv *Server) EndIteration(w any) (mayYield bool) {
 	if wk.loop != nil {
 		wk.loop.EndIteration()
 	}
-	if wk.commands > 0 || wk.errors > 0 {
-		srv.flushStats(wk)
+	if wk.stats.Dirty() {
+		wk.stats.Flush(&srv.Limits.Load().Slow)
 	}
 	return wk.waiting == 0
 }
@@ -399,22 +379,6 @@ func (w *worker) startBatches() {
 	}
 	if w.batcher.Pending() {
 		w.wakeup.arm()
-	}
-}
-
-// flushStats adds the worker's counters to the node's totals.
-func (srv *Server) flushStats(wk *worker) {
-	srv.Stats.Commands.Add(wk.commands)
-	srv.Stats.Inline.Add(wk.inline)
-	srv.Stats.NetIn.Add(wk.netIn)
-	srv.Stats.NetOut.Add(wk.netOut)
-	if wk.errors > 0 {
-		srv.Stats.Errors.Add(wk.errors)
-	}
-	wk.loopCounts = loopCounts{}
-	srv.Metrics.merge(&wk.metrics, srv.Limits.Load().Slow.Tracking)
-	if len(wk.hot.samples) > 0 {
-		wk.hot.aggregate(&srv.Metrics, wk.lastTimedStart)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -30,6 +31,7 @@ type Session struct {
 	tx       transaction
 	blocked  *blockedCommand // the command that the client is blocked in, or nil
 	last     *command.Info
+	timing   *stats.Timing // timing of the command that the client is waiting for, or nil
 	poster   loopPoster
 	shared   sharedState
 }

@@ -1,7 +1,10 @@
-// Package stats records a node's activity as time series and aggregates it across nodes. It only reads counters that
-// the node maintains anyway.
+// Package stats measures a node's activity and aggregates it across nodes.
 //
-// A History holds one Sample per interval at several resolutions. Node is the report that a node returns for TROUPE
-// STATS, which the console, `troupe top` and the health checks consume. Top finds hot keys, and Patterns groups memory
-// usage by key name.
+// Each event loop counts and times its commands in a Loop, without synchronization, and flushes the results to the
+// node's Counters and CommandMetrics once per iteration. CommandMetrics also holds the slow log, the latency monitor
+// and the hot keys. A Sampler reads those totals a few times per second to derive rates and a History, which holds one
+// Sample per interval at several resolutions.
+//
+// Node is the report that a node returns for TROUPE STATS, which the console, `troupe top` and the health checks
+// consume. Top finds hot keys, and a Surveyor groups memory usage by key name into Patterns.
 package stats

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/resp"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -124,9 +124,9 @@ func auditText(info *command.Info, args [][]byte) string {
 		return ""
 	}
 	if info.Flags&command.Admin == 0 && len(args) > 2 {
-		return session.LogLine(info, args[:2]) + " …"
+		return stats.FormatCommand(info, args[:2]) + " …"
 	}
-	return session.LogLine(info, args)
+	return stats.FormatCommand(info, args)
 }
 
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -20,12 +19,12 @@ func (c *collector) collectLatencies(s sink) {
 	s.out <- prometheus.MustNewConstHistogram(
 		prometheus.NewDesc("troupe_request_seconds", "Command latency in seconds, from the start of execution to the reply", nil, nil), count, sum, buckets)
 	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "Latency of each command in microseconds", []string{"cmd"}, nil)
-	for _, call := range c.srv.Metrics.List(c.srv.Table) {
+	for _, call := range c.srv.Metrics.List() {
 		count, buckets = 0, map[float64]uint64{}
 		for i, n := range call.Latency {
 			count += n
 			// Powers of two, as in LATENCY HISTOGRAM.
-			if upper := uint64(session.BucketUpperBound(i)); upper&(upper-1) == 0 {
+			if upper := uint64(stats.LatencyBucketBound(i)); upper&(upper-1) == 0 {
 				buckets[float64(upper/1000)] = count
 			}
 		}

@@ -112,7 +112,8 @@ func configResetstatForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 func resetLocalStats(srv *session.Server) {
-	srv.ResetStats()
+	srv.Stats.Reset()
+	srv.Metrics.Reset()
 	srv.Env.Scripts.ResetStats()
 	resets := srv.Env.KeyCounters.Reset()
 	srv.EachShard(func(e *engine.Engine) { e.ResetCounters(resets) })

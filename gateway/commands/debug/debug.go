@@ -191,7 +191,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		reload := shard.Func(func(e *engine.Engine) {
 			if err := dump.Reload(e, i, len(srv.Env.Shards), srv.Engine.Load()); err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
-				srv.RecordPanic(err)
+				srv.Stats.RecordPanic(err)
 			}
 		})
 		if h.Mailbox.TryLockSpin() {

@@ -125,9 +125,9 @@ func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r
 
 // hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, to that of
 // all other nodes.
-func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
+func hotkeysCommand(spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error)) session.Command {
 	applyLocally := func(srv *session.Server, args [][]byte) (err reply.Error) {
-		srv.Metrics.HotKeys.UpdateTracking(func(t *session.HotTracking) *session.HotTracking {
+		srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
 			t, err = change(t, args)
 			return t
 		})
@@ -157,7 +157,7 @@ func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]by
 // These are the default and maximum number of keys that HOTKEYS GET returns, as in Redis.
 const defaultHotKeys, maxHotKeys = 10, 64
 
-func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, reply.Error) {
+func hotkeysStart(t *stats.HotTracking, args [][]byte) (*stats.HotTracking, reply.Error) {
 	now := time.Now()
 	if t.Active(now) {
 		return t, "ERR hotkey tracking session already in progress"
@@ -166,7 +166,7 @@ func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, 
 	if err != "" {
 		return t, err
 	}
-	next := &session.HotTracking{Began: now, Until: now.Add(math.MaxInt32 * time.Second), Count: defaultHotKeys}
+	next := &stats.HotTracking{Began: now, Until: now.Add(math.MaxInt32 * time.Second), Count: defaultHotKeys}
 	for ; len(options) > 0; options = options[2:] {
 		if len(options) < 2 {
 			return t, reply.ErrSyntax
@@ -214,14 +214,14 @@ func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
 	return nil, "ERR METRICS no valid metrics passed: this server tracks CPU"
 }
 
-func hotkeysStop(t *session.HotTracking, _ [][]byte) (*session.HotTracking, reply.Error) {
+func hotkeysStop(t *stats.HotTracking, _ [][]byte) (*stats.HotTracking, reply.Error) {
 	if now := time.Now(); t.Active(now) {
 		t.Until = now
 	}
 	return t, ""
 }
 
-func hotkeysReset(t *session.HotTracking, _ [][]byte) (*session.HotTracking, reply.Error) {
+func hotkeysReset(t *stats.HotTracking, _ [][]byte) (*stats.HotTracking, reply.Error) {
 	if t.Active(time.Now()) {
 		return t, "ERR hotkey tracking session in progress, stop tracking first"
 	}
@@ -235,12 +235,12 @@ type hotKeyResult struct {
 	All     float64
 }
 
-func localHotKeys(srv *session.Server) (found hotKeyResult, tracking session.HotTracking) {
-	srv.Metrics.HotKeys.UpdateTracking(func(t *session.HotTracking) *session.HotTracking {
+func localHotKeys(srv *session.Server) (found hotKeyResult, tracking stats.HotTracking) {
+	srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
 		if t == nil {
 			return nil
 		}
-		tracking = session.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
+		tracking = stats.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
 		keys, all := t.Keys()
 		for _, k := range keys {
 			found.Names, found.Seconds = append(found.Names, []byte(k.Name)), append(found.Seconds, k.Busy)
@@ -288,13 +288,13 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func writeHotKeys(w *reply.Writer, t *session.HotTracking, keys []stats.HotKey, seconds float64) {
+func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, seconds float64) {
 	now := time.Now()
 	fields := []struct {
 		name  string
 		value int64
 	}{
-		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", session.FastSampleRatio}, {"all-commands-all-slots-us", int64(seconds * 1e6)},
+		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", stats.FastSampleRatio}, {"all-commands-all-slots-us", int64(seconds * 1e6)},
 		{"collection-start-time-unix-ms", t.Began.UnixMilli()}, {"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
 	}
 	w.Array(1)

@@ -90,7 +90,7 @@ func memorySection(w *infoReport) {
 		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
 		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.portStats.Garbage,
 		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
-		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap", session.HeapBytes(),
+		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap", stats.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used", m.overhead.Transit,
 		"troupe_container_limit", w.srv.Memory.ContainerLimit,
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),

@@ -79,7 +79,7 @@ func okOrErr(ok bool) string {
 
 func statsSection(w *infoReport) {
 	_, downstream := w.srv.Downstreams.Status()
-	st, rates, repl := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
+	st, rates, repl := w.srv.Stats, w.srv.Samples.Throughput(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
 		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
@@ -113,7 +113,7 @@ func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10))
 // commandstatsSection reports per-command statistics. The times are estimates, because only the first call of a fast
 // command in each event loop iteration is timed.
 func commandstatsSection(w *infoReport) {
-	for _, c := range w.srv.Metrics.List(w.srv.Table) {
+	for _, c := range w.srv.Metrics.List() {
 		micros := c.Nanos / 1000
 		w.field("cmdstat_"+c.Info.FullName, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
 			c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))

@@ -38,7 +38,7 @@ var totalFields = [...]struct {
 	{"used_memory_rss", func(*session.Server) int64 { return process.Sample().resident }},
 	{"total_connections_received", func(srv *session.Server) int64 { return int64(srv.Stats.Connections.Load()) }},
 	{"total_commands_processed", func(srv *session.Server) int64 { return int64(srv.Stats.Commands.Load()) }},
-	{"instantaneous_ops_per_sec", func(srv *session.Server) int64 { return int64(srv.Samples.Rates().Commands) }},
+	{"instantaneous_ops_per_sec", func(srv *session.Server) int64 { return int64(srv.Samples.Throughput().Commands) }},
 	{"total_net_input_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetIn.Load()) }},
 	{"total_net_output_bytes", func(srv *session.Server) int64 { return int64(srv.Stats.NetOut.Load()) }},
 	{"total_error_replies", func(srv *session.Server) int64 { return int64(srv.Stats.Errors.Load()) }},

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -35,8 +36,8 @@ func latencyHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r
 // pairs of Unix time and milliseconds. Events are separated by eventSeparator.
 func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var n []int64
-	for e := range session.EventNames {
-		h := srv.Metrics.Latency.History(session.LatencyEvent(e))
+	for e := range stats.EventNames {
+		h := srv.Metrics.Latency.History(stats.LatencyEvent(e))
 		if e > 0 {
 			n = append(n, eventSeparator)
 		}
@@ -53,8 +54,8 @@ func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 
 const eventSeparator = -1
 
-// histories holds the latency history of each event, indexed by session.LatencyEvent.
-type histories [len(session.EventNames)]session.LatencyHistory
+// histories holds the latency history of each event, indexed by stats.LatencyEvent.
+type histories [len(stats.EventNames)]stats.LatencyHistory
 
 // withClusterLatencies merges the latency histories of all nodes and passes the result to then.
 func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
@@ -65,7 +66,7 @@ func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r 
 		}
 		var all histories
 		for e := range all {
-			all[e] = s.Server.Metrics.Latency.History(session.LatencyEvent(e))
+			all[e] = s.Server.Metrics.Latency.History(stats.LatencyEvent(e))
 		}
 		for i := range a {
 			var n []int64
@@ -74,11 +75,11 @@ func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r 
 		}
 		for e := range all {
 			h := &all[e]
-			slices.SortFunc(h.Spikes, func(a, b session.Spike) int {
+			slices.SortFunc(h.Spikes, func(a, b stats.Spike) int {
 				return cmp.Or(cmp.Compare(a.Second, b.Second), cmp.Compare(b.Millis, a.Millis))
 			})
-			h.Spikes = slices.CompactFunc(h.Spikes, func(a, b session.Spike) bool { return a.Second == b.Second })
-			h.Spikes = h.Spikes[max(0, len(h.Spikes)-session.MaxSpikes):]
+			h.Spikes = slices.CompactFunc(h.Spikes, func(a, b stats.Spike) bool { return a.Second == b.Second })
+			h.Spikes = h.Spikes[max(0, len(h.Spikes)-stats.MaxSpikes):]
 		}
 		then(r, &all)
 	})
@@ -89,15 +90,15 @@ func (all *histories) add(n []int64) {
 	for e := 0; e < len(all) && len(n) > 0; e++ {
 		all[e].Worst = max(all[e].Worst, n[0])
 		for n = n[1:]; len(n) > 1 && n[0] != eventSeparator; n = n[2:] {
-			all[e].Spikes = append(all[e].Spikes, session.Spike{Second: n[0], Millis: n[1]})
+			all[e].Spikes = append(all[e].Spikes, stats.Spike{Second: n[0], Millis: n[1]})
 		}
 		n = n[min(1, len(n)):]
 	}
 }
 
 // byName returns the history of the named event, or an empty history if the event is unknown.
-func (all *histories) byName(name []byte) (h session.LatencyHistory) {
-	if e := slices.Index(session.EventNames[:], string(name)); e >= 0 {
+func (all *histories) byName(name []byte) (h stats.LatencyHistory) {
+	if e := slices.Index(stats.EventNames[:], string(name)); e >= 0 {
 		h = all[e]
 	}
 	return h
@@ -116,7 +117,7 @@ func latencyLatest(s *session.Session, r *session.LocalCall) {
 			}
 			last := h.Spikes[len(h.Spikes)-1]
 			r.Out.Array(4)
-			r.Out.BulkString(session.EventNames[e])
+			r.Out.BulkString(stats.EventNames[e])
 			r.Out.Int(last.Second)
 			r.Out.Int(last.Millis)
 			r.Out.Int(h.Worst)
@@ -152,7 +153,7 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 }
 
 // drawSpikes draws one column per spike, scaled from a single # for the lowest to graphHeight for the highest.
-func drawSpikes(event string, h *session.LatencyHistory, now int64) []byte {
+func drawSpikes(event string, h *stats.LatencyHistory, now int64) []byte {
 	spikes := h.Spikes
 	low, high := spikes[0].Millis, spikes[0].Millis
 	for _, s := range spikes {
@@ -185,7 +186,7 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 				sum += s.Millis
 			}
 			text = fmt.Appendf(text, "%s: %d latency spikes (average %dms), all-time maximum %dms. %s\n",
-				session.EventNames[e], len(h.Spikes), sum/int64(len(h.Spikes)), h.Worst, latencyAdvice[e])
+				stats.EventNames[e], len(h.Spikes), sum/int64(len(h.Spikes)), h.Worst, latencyAdvice[e])
 		}
 		if text == nil {
 			text = []byte("No event has exceeded latency-monitor-threshold.\n")
@@ -196,9 +197,9 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 
 // latencyAdvice holds the advice that LATENCY DOCTOR gives for each event.
 var latencyAdvice = [...]string{
-	session.CommandEvent:       "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips to other nodes.",
-	session.EvictionCycleEvent: "maxmemory-eviction-tenacity controls how long eviction may run before a command.",
-	session.EvictionDelEvent:   "Large values are slow to free.",
+	stats.CommandEvent:       "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips to other nodes.",
+	stats.EvictionCycleEvent: "maxmemory-eviction-tenacity controls how long eviction may run before a command.",
+	stats.EvictionDelEvent:   "Large values are slow to free.",
 }
 
 // latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared.
@@ -219,9 +220,9 @@ func latencyResetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 func resetLatency(srv *session.Server, args [][]byte) (n int64) {
-	for e, name := range session.EventNames {
+	for e, name := range stats.EventNames {
 		named := slices.ContainsFunc(args[2:], func(w []byte) bool { return string(w) == name })
-		if (len(args) == 2 || named) && srv.Metrics.Latency.Reset(session.LatencyEvent(e)) {
+		if (len(args) == 2 || named) && srv.Metrics.Latency.Reset(stats.LatencyEvent(e)) {
 			n++
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -20,8 +21,8 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
-		all := map[string]*session.Histogram{}
-		for _, c := range s.Server.Metrics.List(s.Server.Table) {
+		all := map[string]*stats.LatencyHistogram{}
+		for _, c := range s.Server.Metrics.List() {
 			if c.Latency.Count() > 0 {
 				all[c.Info.FullName] = &c.Latency
 			}
@@ -49,7 +50,7 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var body reply.Writer
 	n := 0
-	for _, c := range srv.Metrics.List(srv.Table) {
+	for _, c := range srv.Metrics.List() {
 		body.BulkString(c.Info.FullName)
 		n++
 		for i, calls := range c.Latency {
@@ -65,14 +66,14 @@ func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 }
 
 // addHistograms merges a peer's response into all.
-func addHistograms(all map[string]*session.Histogram, response []byte) {
-	var h *session.Histogram
+func addHistograms(all map[string]*stats.LatencyHistogram, response []byte) {
+	var h *stats.LatencyHistogram
 	bucket := int64(-1)
 	reply.Elements(response, func(v reply.Value) {
 		switch {
 		case v.Kind == '$':
 			if h = all[string(v.Bulk)]; h == nil {
-				h = &session.Histogram{}
+				h = &stats.LatencyHistogram{}
 				all[string(v.Bulk)] = h
 			}
 			bucket = -1
@@ -110,13 +111,13 @@ func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) 
 
 // writeHistogram writes the number of calls, followed by cumulative counts for bounds of 1, 2, 4, ... microseconds. As
 // in Redis, latencies above one second count as one second, and each bound is slightly larger than a power of two.
-func writeHistogram(w *reply.Writer, h *session.Histogram) {
+func writeHistogram(w *reply.Writer, h *stats.LatencyHistogram) {
 	const maxNanos = 1 << 30 // about one second
 	var bounds, counts []int64
 	sum, counted := int64(0), int64(0)
 	for i, n := range h {
 		sum += int64(n)
-		upper := session.BucketUpperBound(i)
+		upper := stats.LatencyBucketBound(i)
 		if last := i == len(h)-1; sum == counted || !last && (upper >= maxNanos || bits.OnesCount64(uint64(upper)) != 1) {
 			continue
 		}
@@ -140,7 +141,7 @@ func latencystatsSection(w *infoReport) {
 		return
 	}
 	names := strings.Fields(w.srv.Config.Value("latency-tracking-info-percentiles"))
-	for _, c := range w.srv.Metrics.List(w.srv.Table) {
+	for _, c := range w.srv.Metrics.List() {
 		if c.Latency.Count() == 0 {
 			continue
 		}

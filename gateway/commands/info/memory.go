@@ -102,7 +102,7 @@ const (
 )
 
 func memoryDoctor(s *session.Session, r *session.LocalCall) {
-	samples := &s.Server.Samples
+	samples := s.Server.Samples
 	used, resident, limit := s.Server.UsedMemory(), process.Sample().resident, s.Server.Limits.Load().MaxMemory
 	peak := samples.Peak(used)
 	unread, unsent := samples.Buffers()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -129,7 +130,7 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 			list = append(list, parseSlowlogEntries(a[i].Reply)...)
 		}
 		if len(a) > 0 {
-			slices.SortStableFunc(list, func(a, b session.SlowCommand) int { return cmp.Compare(b.Began+b.Took, a.Began+a.Took) })
+			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int { return cmp.Compare(b.Began+b.Took, a.Began+a.Took) })
 		}
 		if n >= 0 && int64(len(list)) > n {
 			list = list[:n]
@@ -141,7 +142,7 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func writeSlowlogEntry(w *reply.Writer, c *session.SlowCommand) {
+func writeSlowlogEntry(w *reply.Writer, c *stats.SlowCommand) {
 	w.Array(6)
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
@@ -184,11 +185,11 @@ func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // parseSlowlogEntries parses a response written by slowlogGetForPeer.
-func parseSlowlogEntries(response []byte) (list []session.SlowCommand) {
+func parseSlowlogEntries(response []byte) (list []stats.SlowCommand) {
 	var values []reply.Value
 	reply.Elements(response, func(v reply.Value) { values = append(values, v) })
 	for len(values) >= slowlogEntryFields {
-		c := session.SlowCommand{
+		c := stats.SlowCommand{
 			ID: uint64(values[0].Int), Began: values[1].Int, Took: values[2].Int,
 			Client: string(values[4].Bulk), Name: string(values[5].Bulk),
 		}

@@ -125,7 +125,7 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	n.Vitals, n.Jobs = vitals(srv, &saves), backgroundJobs(srv, &saves)
 	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(w.since, w.until)
 	if w.names {
-		found := srv.Samples.Survey.Survey(srv)
+		found := srv.Samples.Survey.Survey(srv.Env)
 		n.KeySurvey = &found
 	}
 	if w.commands {
@@ -140,7 +140,7 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 }
 
 func vitals(srv *session.Server, saves *session.SaveStatus) stats.Vitals {
-	limits, s := srv.Limits.Load(), &srv.Samples
+	limits, s := srv.Limits.Load(), srv.Samples
 	_, unsent := s.Buffers()
 	return stats.Vitals{
 		Import: srv.Importer.Stats(), TooFewReplicas: srv.TooFewReplicas(limits),
@@ -183,7 +183,7 @@ func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []stats
 }
 
 func commandStats(srv *session.Server) (list []stats.Command) {
-	for _, c := range srv.Metrics.List(srv.Table) {
+	for _, c := range srv.Metrics.List() {
 		took := c.Latency.Classes()
 		list = append(list, stats.Command{Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: took.Pairs()})
 	}

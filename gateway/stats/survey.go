@@ -1,10 +1,10 @@
-package session
+package stats
 
 import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -22,25 +22,25 @@ const (
 // Surveyor runs surveys. The zero value is ready to use, and a Surveyor is safe for concurrent use.
 type Surveyor struct {
 	mu      sync.Mutex
-	last    stats.Survey
+	last    Survey
 	running bool
 }
 
 // Survey returns the latest survey, or the progress of the first one. It starts a new survey if the latest is too old,
 // and does not block.
-func (s *Surveyor) Survey(srv *Server) stats.Survey {
+func (s *Surveyor) Survey(env *saga.Env) Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.running && time.Now().UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
 		s.running, s.last.Seen = true, 0
-		go s.scan(srv)
+		go s.scan(env)
 	}
 	return s.last
 }
 
 // Largest returns the largest key found by a recent survey, or the zero value if there is none. It never starts a
 // survey.
-func (s *Surveyor) Largest() (k stats.KeySize) {
+func (s *Surveyor) Largest() (k KeySize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < largestKeyTTL {
@@ -51,16 +51,16 @@ func (s *Surveyor) Largest() (k stats.KeySize) {
 
 // surveyResult accumulates the findings of a scan.
 type surveyResult struct {
-	names   stats.Patterns
-	largest stats.LargestKeys
+	names   Patterns
+	largest LargestKeys
 }
 
 // scan visits every key once. If a shard moves away during the scan, only the keys visited so far are counted.
-func (s *Surveyor) scan(srv *Server) {
+func (s *Surveyor) scan(env *saga.Env) {
 	var found surveyResult
 	var local []*shard.Handle
-	d, total := srv.Env.Topology.Load(), int64(0)
-	for i, h := range srv.Env.Shards {
+	d, total := env.Topology.Load(), int64(0)
+	for i, h := range env.Shards {
 		if d.IsLocal(i) {
 			local, total = append(local, h), total+h.Engine.Keys.Load()
 		}

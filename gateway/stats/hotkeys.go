@@ -1,11 +1,10 @@
-package session
+package stats
 
 import (
 	"math/rand/v2"
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 )
 
@@ -19,7 +18,7 @@ type hotKeySampler struct {
 	names           []byte // the sampled keys, concatenated
 	samples         []keySample
 	keys            []command.KeyPos // scratch space for the key positions of one command
-	top             stats.Top
+	top             Top
 	lastReport      time.Time
 }
 
@@ -42,16 +41,22 @@ const (
 	largeArgBytes = 1 << 10
 )
 
-// sampleFast records a sample for a fast command and chooses when to take the next one.
-func (h *hotKeySampler) sampleFast(info *command.Info, args [][]byte) {
-	h.untilNextSample = 1 + rand.IntN(2*FastSampleRatio-1)
-	h.add(info, args, 0, FastSampleRatio)
+// HotKeySampleDue counts a call that is not timed individually, and reports whether to pass it to SampleFastKey.
+func (l *Loop) HotKeySampleDue() bool {
+	l.hot.untilNextSample--
+	return l.hot.untilNextSample < 0
 }
 
-// sampleTimed records a sample for a timed command with probability 1/timedSampleRatio.
-func (h *hotKeySampler) sampleTimed(info *command.Info, args [][]byte, took time.Duration) {
+// SampleFastKey records a sample for a fast command and chooses when to take the next one.
+func (l *Loop) SampleFastKey(info *command.Info, args [][]byte) {
+	l.hot.untilNextSample = 1 + rand.IntN(2*FastSampleRatio-1)
+	l.hot.add(info, args, 0, FastSampleRatio)
+}
+
+// SampleTimedKey records a sample for a timed command with probability 1/timedSampleRatio.
+func (l *Loop) SampleTimedKey(info *command.Info, args [][]byte, took time.Duration) {
 	if rand.IntN(timedSampleRatio) == 0 {
-		h.add(info, args, took, timedSampleRatio)
+		l.hot.add(info, args, took, timedSampleRatio)
 	}
 }
 
@@ -97,22 +102,22 @@ const hotKeyHistorySeconds = 600
 // HotKeys records, for each second, the keys on which this node's clients spent the most time.
 type HotKeys struct {
 	mu       sync.Mutex
-	top      stats.Top    // the current second
+	top      Top          // the current second
 	history  []hotSecond  // oldest first
 	tracking *HotTracking // nil unless HOTKEYS START has been called
 }
 
 type hotSecond struct {
 	at  int64 // Unix time at which the second ended
-	top stats.Top
+	top Top
 }
 
 // Between returns the hot keys between two Unix times, hottest first. busy is the time spent on all keys, in seconds
 // per second.
-func (h *HotKeys) Between(from, to int64) (keys []stats.HotKey, busy float64) {
+func (h *HotKeys) Between(from, to int64) (keys []HotKey, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var sum stats.Top
+	var sum Top
 	seconds := 0.0
 	for i := range h.history {
 		if s := &h.history[i]; s.at >= from && s.at <= to {
@@ -137,14 +142,14 @@ func (h *HotKeys) closeSecond(at int64) {
 type HotTracking struct {
 	Began, Until time.Time
 	Count        int // number of keys to report
-	top          stats.Top
+	top          Top
 }
 
 // Active reports whether tracking is in progress. t may be nil.
 func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
 
 // Keys returns the hot keys, with their times in seconds, and the total seconds spent on all keys.
-func (t *HotTracking) Keys() ([]stats.HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
+func (t *HotTracking) Keys() ([]HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
 
 // UpdateTracking replaces the tracking state with the result of f. The state is nil if there is none, and must not be
 // accessed outside f.

@@ -1,4 +1,4 @@
-package session
+package stats
 
 import (
 	"fmt"
@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -39,91 +39,8 @@ func isFast(info *command.Info) bool {
 	return info.Flags&command.Fast != 0 && info.Flags&command.Blocking == 0 || info.Spec.Complexity == "O(1)"
 }
 
-// timesEveryCall reports whether every call of a command with this number of arguments is timed.
-func (l *SlowLimits) timesEveryCall(fast bool, args int) bool {
-	return l.enabled() && (!fast || args > maxFastArgs || l.Micros >= 0 && l.Micros < fineGrainedMicros)
-}
-
-func (l *SlowLimits) enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
-
-// timing tracks the duration of a command whose reply is pending.
-type timing struct {
-	start   time.Time
-	args    argbuf.Packed // the arguments for SLOWLOG, or empty if the command is not logged
-	info    *command.Info // nil if the duration is not recorded in the command statistics
-	calls   uint64        // number of calls represented; 0 until the iteration ends and the number is known
-	took    time.Duration // set if the reply arrived before calls was known
-	blocked time.Duration // time spent blocked
-}
-
-// pendingTiming returns the timing of a dispatched command that is still running elsewhere, with or without a ticket.
-// It returns nil if the command has completed.
-func (r *router) pendingTiming(ticket uint64, start time.Time) *timing {
-	t := &r.timing
-	if a := r.s.Replies.find(ticket); a != nil {
-		t = &a.timing
-	} else if !r.s.Conn.Paused() {
-		return nil
-	}
-	if *t == nil {
-		if *t = r.s.w.metrics.free.get(); *t == nil {
-			*t = &timing{}
-		}
-		**t = timing{start: start, args: (*t).args[:0]}
-	}
-	return *t
-}
-
-// submitSlowlog submits a dispatched command to SLOWLOG, either now or when it completes. appendArgs appends its
-// arguments in the form in which they are logged.
-func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed) {
-	if t := r.pendingTiming(ticket, start); t != nil {
-		t.args = appendArgs(t.args[:0])
-	} else if r.recordLatency(took) {
-		r.logSlow(start, took, appendArgs(nil))
-	}
-}
-
-// excludeBlockedTime excludes the wait from began until now from the duration of the client's current command.
-func (r *router) excludeBlockedTime(began time.Time) {
-	if r.timing != nil {
-		r.timing.blocked += time.Since(began)
-	}
-}
-
-// finishTiming records the duration of a command that ran elsewhere. t may be nil.
-func (r *router) finishTiming(t *timing) {
-	if t == nil {
-		return
-	}
-	took := max(time.Since(t.start)-t.blocked, 1)
-	if len(t.args) > 0 && r.recordLatency(took) {
-		r.logSlow(t.start, took, t.args)
-	}
-	if t.info != nil && t.calls == 0 {
-		t.took = took // CommandMetrics.merge records it
-		return
-	}
-	if srv := r.s.Server; t.info != nil {
-		srv.Metrics.byID[t.info.ID].recordLatency(took, t.calls, srv.Limits.Load().Slow.Tracking)
-	}
-	r.s.w.metrics.free.put(t)
-}
-
-// recordLatency passes a duration to the latency monitor, and reports whether the command belongs in the slow log.
-func (r *router) recordLatency(took time.Duration) bool {
-	l := &r.s.Server.Limits.Load().Slow
-	r.s.Server.Metrics.Latency.Record(CommandEvent, took, l.SpikeMillis)
-	return l.Micros >= 0 && took.Microseconds() >= l.Micros
-}
-
-func (r *router) logSlow(start time.Time, took time.Duration, args argbuf.Packed) {
-	s := r.s
-	s.Server.Metrics.SlowLog.add(SlowCommand{
-		ID: s.Server.newClientID(), Began: start.UnixMicro(), Took: took.Microseconds(),
-		Args: args, Client: s.Conn.Remote, Name: s.Name,
-	}, s.Server.Limits.Load().Slow.Entries)
-}
+// Enabled reports whether the slow log or the latency monitor is on.
+func (l *SlowLimits) Enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
 
 // SlowCommand is an entry of SLOWLOG.
 type SlowCommand struct {
@@ -204,10 +121,10 @@ var secretArgs = map[string]map[string]int{
 	"troupe|import": {"inspect": 1, "start": 1, "data": 1},
 }
 
-// appendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets
+// AppendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets
 // redacted.
-func appendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
-	for i, arg := range redacted(info, args[:min(len(args), maxLoggedArgs)]) {
+func AppendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
+	for i, arg := range Redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
 		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
 			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
@@ -221,8 +138,8 @@ func appendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbu
 	return to
 }
 
-// redacted returns a command's arguments with secrets replaced. It returns args itself if the command takes no secrets.
-func redacted(info *command.Info, args [][]byte) [][]byte {
+// Redacted returns a command's arguments with secrets replaced. It returns args itself if the command takes no secrets.
+func Redacted(info *command.Info, args [][]byte) [][]byte {
 	secretCounts := secretArgs[info.FullName]
 	if secretCounts == nil {
 		return args
@@ -236,23 +153,23 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 	return shown
 }
 
-// appendSlowlogArgs appends the slow log arguments for a transaction. A single command is logged as itself. Otherwise
+// AppendLoggedQueue appends the slow log arguments for a transaction. A single command is logged as itself. Otherwise
 // the entry is EXEC, followed by one argument per command.
-func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
-	if len(q.commands) == 1 {
-		return appendLoggedArgs(to, q.commands[0].Cmd, q.commands[0].Args)
+func AppendLoggedQueue(to argbuf.Packed, queue []saga.Queued) argbuf.Packed {
+	if len(queue) == 1 {
+		return AppendLoggedArgs(to, queue[0].Cmd, queue[0].Args)
 	}
 	var few [8][]byte
 	all := append(few[:0], []byte("EXEC"))
-	for i := range q.commands[:min(len(q.commands), maxLoggedArgs)] {
-		c := &q.commands[i]
+	for i := range queue[:min(len(queue), maxLoggedArgs)] {
+		c := &queue[i]
 		// Uses the spare capacity of to as scratch space.
-		all = append(all, joinArgs(appendLoggedArgs(to[len(to):], c.Cmd, c.Args)))
+		all = append(all, joinArgs(AppendLoggedArgs(to[len(to):], c.Cmd, c.Args)))
 	}
-	for range len(q.commands) - maxLoggedArgs {
+	for range len(queue) - maxLoggedArgs {
 		all = append(all, nil) // only the number of these commands is logged
 	}
-	return appendLoggedArgs(to, &command.Info{}, all)
+	return AppendLoggedArgs(to, &command.Info{}, all)
 }
 
 // joinArgs joins arguments with spaces.
@@ -265,7 +182,7 @@ func joinArgs(args argbuf.Packed) []byte {
 	return text[:len(text)-1]
 }
 
-// LogLine formats a command as a single line for logging, truncated and with secrets redacted.
-func LogLine(info *command.Info, args [][]byte) string {
-	return string(joinArgs(appendLoggedArgs(nil, info, args)))
+// FormatCommand formats a command as a single line for logging, truncated and with secrets redacted.
+func FormatCommand(info *command.Info, args [][]byte) string {
+	return string(joinArgs(AppendLoggedArgs(nil, info, args)))
 }

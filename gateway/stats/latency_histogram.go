@@ -1,17 +1,15 @@
-package session
+package stats
 
 import (
 	"math"
 	"math/bits"
 	"sync/atomic"
 	"time"
-
-	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// Histogram counts calls by latency, measured from the start of a command until its reply is available. It has four
+// LatencyHistogram counts calls by latency, measured from the start of a command until its reply is available. It has four
 // buckets per power of two, from a microsecond to about half a minute, so quantiles are accurate to about 10%.
-type Histogram [histogramBuckets]uint64
+type LatencyHistogram [histogramBuckets]uint64
 
 const (
 	firstOctave      = 10 // a single bucket covers everything below 2^10 ns
@@ -28,8 +26,8 @@ func bucketIndex(took time.Duration) int {
 	return min(1+(octave-firstOctave)*perOctave+int(took>>(octave-2))&(perOctave-1), histogramBuckets-1)
 }
 
-// BucketUpperBound returns the upper latency bound of a bucket.
-func BucketUpperBound(bucket int) time.Duration {
+// LatencyBucketBound returns the upper latency bound of a bucket.
+func LatencyBucketBound(bucket int) time.Duration {
 	if bucket == 0 {
 		return 1 << firstOctave
 	}
@@ -39,19 +37,19 @@ func BucketUpperBound(bucket int) time.Duration {
 
 // bucketEstimate returns a representative latency within a bucket.
 func bucketEstimate(bucket int) time.Duration {
-	return BucketUpperBound(bucket) - BucketUpperBound(bucket)/16
+	return LatencyBucketBound(bucket) - LatencyBucketBound(bucket)/16
 }
 
-// Classes returns the counts regrouped into the latency classes of stats.Histogram.
-func (h *Histogram) Classes() (t stats.Histogram) {
+// Classes returns the counts regrouped into the latency classes of Histogram.
+func (h *LatencyHistogram) Classes() (t Histogram) {
 	for bucket, n := range h {
-		t[stats.BucketOf(bucketEstimate(bucket))] += uint32(n)
+		t[BucketOf(bucketEstimate(bucket))] += uint32(n)
 	}
 	return t
 }
 
 // Count returns the total number of calls.
-func (h *Histogram) Count() (n uint64) {
+func (h *LatencyHistogram) Count() (n uint64) {
 	for _, c := range h {
 		n += c
 	}
@@ -60,7 +58,7 @@ func (h *Histogram) Count() (n uint64) {
 
 // Quantile returns the latency at quantile q (0 to 1), or 0 if the histogram is empty. It assumes that calls are evenly
 // distributed within a bucket.
-func (h *Histogram) Quantile(q float64) time.Duration {
+func (h *LatencyHistogram) Quantile(q float64) time.Duration {
 	all := h.Count()
 	if all == 0 {
 		return 0
@@ -73,17 +71,17 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 		}
 		lower := time.Duration(0)
 		if i > 0 {
-			lower = BucketUpperBound(i - 1)
+			lower = LatencyBucketBound(i - 1)
 		}
-		return lower + time.Duration((rank-0.5)/float64(n)*float64(BucketUpperBound(i)-lower))
+		return lower + time.Duration((rank-0.5)/float64(n)*float64(LatencyBucketBound(i)-lower))
 	}
-	return BucketUpperBound(histogramBuckets - 1)
+	return LatencyBucketBound(histogramBuckets - 1)
 }
 
-// atomicHistogram is a Histogram that event loops can update concurrently.
+// atomicHistogram is a LatencyHistogram that event loops can update concurrently.
 type atomicHistogram [histogramBuckets]atomic.Uint64
 
-func (h *atomicHistogram) load() (all Histogram) {
+func (h *atomicHistogram) load() (all LatencyHistogram) {
 	for i := range h {
 		all[i] = h[i].Load()
 	}

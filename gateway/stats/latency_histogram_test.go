@@ -1,4 +1,4 @@
-package session
+package stats
 
 import (
 	"math"
@@ -10,16 +10,16 @@ import (
 )
 
 // Each duration falls within the bounds of its bucket, and quantiles are accurate to within one bucket.
-func TestHistogram(t *testing.T) {
+func TestLatencyHistogram(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var h Histogram
+		var h LatencyHistogram
 		times := rapid.SliceOfN(rapid.Float64Range(math.Log(1100), math.Log(30e9)), 1, 1000).Draw(t, "logarithms")
 		for i, log := range times {
 			times[i] = math.Exp(log)
 			took := time.Duration(times[i])
 			b := bucketIndex(took)
-			if took >= BucketUpperBound(b) || b > 0 && took < BucketUpperBound(b-1) {
-				t.Fatalf("%v is in bucket %d, which covers %v to %v", took, b, BucketUpperBound(b-1), BucketUpperBound(b))
+			if took >= LatencyBucketBound(b) || b > 0 && took < LatencyBucketBound(b-1) {
+				t.Fatalf("%v is in bucket %d, which covers %v to %v", took, b, LatencyBucketBound(b-1), LatencyBucketBound(b))
 			}
 			h[b]++
 		}

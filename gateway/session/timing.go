@@ -1,0 +1,110 @@
+package session
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// run queues the command if a transaction is open. Otherwise it dispatches, counts and times the command.
+func (s *Session) run(info *command.Info, args [][]byte) {
+	s.last = info
+	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
+		s.tx.queue.add(info, args)
+		s.Conn.W.Simple("QUEUED")
+		return
+	}
+	loop := s.w.stats
+	if loop.TimesEveryCall(&s.input.settings.Slow, info, len(args)) {
+		s.runTimed(info, args)
+		return
+	}
+	if loop.HotKeySampleDue() {
+		loop.SampleFastKey(info, args)
+	}
+	if loop.Sampled(info) {
+		s.router.dispatch(info, args)
+		loop.Count(info)
+		return
+	}
+	ticket, start := s.Replies.nextTicket(), loop.StartTimer()
+	s.router.dispatch(info, args)
+	took := max(time.Since(start), 1)
+	loop.Count(info)
+	loop.RecordSample(info, took, s.pendingTiming(ticket, start))
+}
+
+// runTimed dispatches a command that is timed individually, and submits it to SLOWLOG.
+func (s *Session) runTimed(info *command.Info, args [][]byte) {
+	var loggedArgs argbuf.Packed // copied first, because a shard may take ownership of large arguments
+	if len(s.input.extents) > 0 {
+		loggedArgs = stats.AppendLoggedArgs(nil, info, args)
+	}
+	loop := s.w.stats
+	ticket, start := s.Replies.nextTicket(), loop.StartTimer()
+	s.router.dispatch(info, args)
+	took := max(time.Since(start), 1)
+	loop.Count(info)
+	loop.RecordCall(&s.input.settings.Slow, info, took, s.pendingTiming(ticket, start))
+	loop.SampleTimedKey(info, args, took)
+	if info.Flags&command.SkipSlowlog != 0 {
+		return
+	}
+	s.submitSlowlog(ticket, start, took, func(to argbuf.Packed) argbuf.Packed {
+		if loggedArgs != nil {
+			return append(to, loggedArgs...)
+		}
+		return stats.AppendLoggedArgs(to, info, args)
+	})
+}
+
+// pendingTiming returns the timing of a dispatched command that is still running elsewhere, with or without a ticket.
+// It returns nil if the command has completed.
+func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
+	t := &s.timing
+	if a := s.Replies.find(ticket); a != nil {
+		t = &a.timing
+	} else if !s.Conn.Paused() {
+		return nil
+	}
+	if *t == nil {
+		*t = s.w.stats.NewTiming(start)
+	}
+	return *t
+}
+
+// submitSlowlog submits a dispatched command to SLOWLOG, either now or when it completes. appendArgs appends its
+// arguments in the form in which they are logged.
+func (s *Session) submitSlowlog(
+	ticket uint64, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed,
+) {
+	if t := s.pendingTiming(ticket, start); t != nil {
+		t.Args = appendArgs(t.Args[:0])
+	} else if limits, metrics := &s.Server.Limits.Load().Slow, s.Server.Metrics; metrics.CheckLatency(limits, took) {
+		metrics.LogSlow(limits, s, start, took, appendArgs(nil))
+	}
+}
+
+// excludeBlockedTime excludes the wait from began until now from the duration of the client's current command.
+func (s *Session) excludeBlockedTime(began time.Time) {
+	if s.timing != nil {
+		s.timing.Blocked += time.Since(began)
+	}
+}
+
+// finishTiming records the duration of a command that ran elsewhere. t may be nil.
+func (s *Session) finishTiming(t *stats.Timing) {
+	if t != nil {
+		s.w.stats.FinishTiming(&s.Server.Limits.Load().Slow, t, s)
+	}
+}
+
+// SlowLogOrigin implements stats.SlowClient.
+func (s *Session) SlowLogOrigin() (id uint64, address, name string) {
+	return s.Server.newClientID(), s.Conn.Remote, s.Name
+}
+
+// FlushStats adds the counters of this session's event loop to the node's totals.
+func (s *Session) FlushStats() { s.w.stats.Flush(&s.Server.Limits.Load().Slow) }

@@ -1,0 +1,195 @@
+package stats
+
+import (
+	"bytes"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// CommandStats holds the statistics that INFO commandstats reports for one command.
+type CommandStats struct {
+	Info                    *command.Info
+	Calls, Rejected, Failed uint64
+	Nanos                   uint64 // total time; an estimate, because fast commands are sampled
+	Latency                 LatencyHistogram
+}
+
+type commandCounter struct {
+	calls, rejected, failed, nanos atomic.Uint64
+	histogram                      atomic.Pointer[atomicHistogram] // nil until a call has been timed
+}
+
+// recordLatency records a number of calls that each took the given time. It updates the histogram only if tracking is
+// true.
+func (c *commandCounter) recordLatency(took time.Duration, calls uint64, tracking bool) {
+	c.nanos.Add(uint64(took) * calls)
+	if !tracking {
+		return
+	}
+	h := c.histogram.Load()
+	if h == nil {
+		c.histogram.CompareAndSwap(nil, &atomicHistogram{})
+		h = c.histogram.Load()
+	}
+	h[bucketIndex(took)].Add(calls)
+}
+
+// Scripts can return arbitrary errors, so both the number of distinct error codes and their length in bytes are
+// limited.
+const (
+	maxErrorCodes      = 128
+	maxErrorCodeLength = 30
+)
+
+// CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
+type CommandMetrics struct {
+	table   *command.Table
+	byID    []commandCounter
+	fast    []bool // result of isFast, indexed by command ID
+	SlowLog SlowLog
+	HotKeys HotKeys
+	Latency LatencyMonitor
+
+	mu     sync.Mutex
+	errors map[string]uint64 // counts by error code
+}
+
+// NewCommandMetrics returns empty statistics for the commands in table.
+func NewCommandMetrics(table *command.Table) *CommandMetrics {
+	s := &CommandMetrics{
+		table: table, byID: make([]commandCounter, table.Len()), fast: make([]bool, table.Len()),
+		errors: map[string]uint64{},
+	}
+	for _, info := range table.All() {
+		s.fast[info.ID] = isFast(info)
+	}
+	return s
+}
+
+// average returns the mean duration of a call.
+func (c *commandCounter) average() time.Duration {
+	return time.Duration(c.nanos.Load() / max(c.calls.Load(), 1))
+}
+
+// countErrors counts the errors in replies by error code.
+func (s *CommandMetrics) countErrors(replies []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(replies) > 0 {
+		var v reply.Value
+		if v, replies = reply.Parse(replies); !v.IsError() {
+			continue
+		}
+		code := errorCode(v.Bulk)
+		if _, known := s.errors[code]; known || len(s.errors) < maxErrorCodes {
+			s.errors[code]++
+		}
+	}
+}
+
+// errorCode returns the first word of an error's text. As in Redis, the code is ERR if that word is too long or is the
+// whole text.
+func errorCode(text []byte) string {
+	if i := bytes.IndexByte(text[:min(len(text), maxErrorCodeLength+1)], ' '); i >= 0 {
+		return string(text[:i])
+	}
+	return "ERR"
+}
+
+// List returns the statistics of every command that has been called or rejected, in ID order.
+func (s *CommandMetrics) List() (list []CommandStats) {
+	for id := range s.byID {
+		c := &s.byID[id]
+		entry := CommandStats{
+			Info: s.table.ByID(id), Calls: c.calls.Load(),
+			Rejected: c.rejected.Load(), Failed: c.failed.Load(), Nanos: c.nanos.Load(),
+		}
+		if h := c.histogram.Load(); h != nil {
+			entry.Latency = h.load()
+		}
+		if entry.Calls|entry.Rejected|entry.Failed != 0 {
+			list = append(list, entry)
+		}
+	}
+	return list
+}
+
+// LatencyCounts returns the number of calls in each latency class of Histogram.
+func (s *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
+	for id := range s.byID {
+		if h := s.byID[id].histogram.Load(); h != nil {
+			for bucket := range h {
+				n[BucketOf(bucketEstimate(bucket))] += h[bucket].Load()
+			}
+		}
+	}
+	return n
+}
+
+// readCount returns the total number of calls of read-only commands.
+func (s *CommandMetrics) readCount() (n uint64) {
+	for _, info := range s.table.All() {
+		if info.Flags&command.ReadOnly != 0 {
+			n += s.byID[info.ID].calls.Load()
+		}
+	}
+	return n
+}
+
+// Errors returns the number of error replies by error code.
+func (s *CommandMetrics) Errors() map[string]uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.errors)
+}
+
+// Reset clears the per-command statistics and the error counts. Counts that event loops have not yet flushed are added
+// after the reset.
+func (s *CommandMetrics) Reset() {
+	s.mu.Lock()
+	clear(s.errors)
+	s.mu.Unlock()
+	for id := range s.byID {
+		c := &s.byID[id]
+		c.histogram.Store(nil)
+		c.calls.Store(0)
+		c.rejected.Store(0)
+		c.failed.Store(0)
+		c.nanos.Store(0)
+	}
+}
+
+// CountScriptCalls counts the commands called by a script. They are not timed; each is assumed to have taken the
+// average time for that command. It returns the number of errors, which belong in Counters.Errors.
+func (s *CommandMetrics) CountScriptCalls(calls []saga.ScriptCall, tracking bool) (errors uint64) {
+	batched := uint64(0) // consecutive calls of the same command are counted together
+	for i := range calls {
+		if calls[i].Error != nil {
+			errors++
+			s.countErrors(calls[i].Error)
+		}
+		if calls[i].Cmd == nil {
+			continue
+		}
+		c := &s.byID[calls[i].Cmd.ID]
+		if calls[i].Rejected {
+			c.rejected.Add(1)
+			continue
+		}
+		if batched++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
+			c.recordLatency(c.average(), batched, tracking)
+			c.calls.Add(batched)
+			batched = 0
+		}
+		if calls[i].Failed {
+			c.failed.Add(1)
+		}
+	}
+	return errors
+}

@@ -1,0 +1,135 @@
+package stats
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// Loop collects the statistics of one event loop, and must be used only on that loop. It counts in non-atomic variables
+// and adds them to the node's totals once per iteration. For fast commands, only the first call in each iteration is
+// timed, and its duration is used for the rest, because reading the clock twice per command would reduce pipelined
+// throughput by about 10%.
+type Loop struct {
+	// Inline, NetIn and NetOut are added to the Counters of the same names by Flush.
+	Inline, NetIn, NetOut uint64
+	commands, errors      uint64
+
+	totals  *Counters
+	metrics *CommandMetrics
+
+	fast      []bool        // result of isFast, indexed by command ID
+	byID      []loopCounter // indexed by command ID
+	touched   []int         // IDs of the non-zero counters
+	pending   []pendingSample
+	free      []*Timing // finished timings, kept for reuse
+	hot       hotKeySampler
+	lastStart time.Time // start time of the most recently timed command
+}
+
+// NewLoop returns a Loop that flushes its counts to totals and metrics.
+func NewLoop(totals *Counters, metrics *CommandMetrics) *Loop {
+	return &Loop{totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]loopCounter, len(metrics.byID))}
+}
+
+// Count counts a call. It is called after the command has run, so that INFO does not count itself.
+func (l *Loop) Count(info *command.Info) {
+	l.commands++
+	l.counter(info).calls++
+}
+
+// CountRejected counts a call that was rejected before it ran.
+func (l *Loop) CountRejected(info *command.Info) { l.counter(info).rejected++ }
+
+// CountFailed counts a call that ran and replied with an error.
+func (l *Loop) CountFailed(info *command.Info) { l.counter(info).failed++ }
+
+// CountErrors counts the n errors in replies. info is the command that produced them, or nil if they are not attributed
+// to a command.
+func (l *Loop) CountErrors(info *command.Info, replies []byte, n uint64) {
+	l.errors += n
+	l.metrics.countErrors(replies)
+	if info != nil && len(replies) > 0 && replies[0] == '-' {
+		l.CountFailed(info)
+	}
+}
+
+// Dirty reports whether a command or an error has been counted since the last Flush.
+func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 }
+
+// Flush adds the loop's counts to the node's totals and resets them.
+func (l *Loop) Flush(limits *SlowLimits) {
+	l.totals.Commands.Add(l.commands)
+	l.totals.Inline.Add(l.Inline)
+	l.totals.NetIn.Add(l.NetIn)
+	l.totals.NetOut.Add(l.NetOut)
+	if l.errors > 0 {
+		l.totals.Errors.Add(l.errors)
+	}
+	l.commands, l.errors, l.Inline, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
+	l.flushCommands(limits.Tracking)
+	if len(l.hot.samples) > 0 {
+		l.hot.aggregate(l.metrics, l.lastStart)
+	}
+}
+
+// loopCounter counts the calls of one command in the current iteration. It is kept small because, with the portable
+// driver, each connection has one for every command.
+type loopCounter struct {
+	calls, rejected, failed uint32
+	timedIndividually       uint32 // number of calls whose latency was recorded individually
+	nanos                   int64  // duration of the sampled call that represents the rest, or 0 if none
+}
+
+// pendingSample is a sampled call that did not complete immediately.
+type pendingSample struct {
+	id int // command ID
+	*Timing
+}
+
+// pendingTiming returns the timing of a command's pending sample, or nil if there is none.
+func (l *Loop) pendingTiming(id int) *Timing {
+	for i := range l.pending {
+		if l.pending[i].id == id {
+			return l.pending[i].Timing
+		}
+	}
+	return nil
+}
+
+// counter returns the counter of a command and marks it as touched.
+func (l *Loop) counter(info *command.Info) *loopCounter {
+	c := &l.byID[info.ID]
+	if c.calls|c.rejected|c.failed == 0 {
+		l.touched = append(l.touched, info.ID)
+	}
+	return c
+}
+
+// flushCommands adds the per-command counters to the totals and resets them.
+func (l *Loop) flushCommands(tracking bool) {
+	for _, id := range l.touched {
+		from, to := &l.byID[id], &l.metrics.byID[id]
+		took, batched := time.Duration(from.nanos), uint64(from.calls-from.timedIndividually)
+		if took == 0 {
+			took = to.average()
+		}
+		switch late := l.pendingTiming(id); {
+		case late != nil && late.took == 0:
+			late.calls = batched
+		case late != nil:
+			to.recordLatency(late.took, batched, tracking)
+			l.recycle(late)
+		case batched > 0:
+			to.recordLatency(took, batched, tracking)
+		}
+		to.calls.Add(uint64(from.calls))
+		if from.rejected|from.failed != 0 {
+			to.rejected.Add(uint64(from.rejected))
+			to.failed.Add(uint64(from.failed))
+		}
+		*from = loopCounter{}
+	}
+	clear(l.pending)
+	l.touched, l.pending = l.touched[:0], l.pending[:0]
+}

@@ -1,0 +1,153 @@
+package stats
+
+import (
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+)
+
+// sampleCount is the number of samples over which rates are averaged, as in Redis. At ten samples per second, this
+// covers the last 1.5 seconds.
+const sampleCount = 16
+
+// Sampler holds the measurements that a node takes of itself a few times per second.
+type Sampler struct {
+	totals  *Counters
+	metrics *CommandMetrics
+	env     *saga.Env
+
+	peak           atomic.Int64
+	unread, unsent atomic.Int64 // see Buffers
+
+	mu   sync.Mutex
+	ring [sampleCount]sample
+	next int // index of the oldest sample in ring, which is overwritten next
+
+	History    History
+	ShardRates Rates // commands per second, by shard
+	Survey     Surveyor
+
+	DiskUsage  atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
+	CertExpiry atomic.Int64 // expiry of the node's certificate in Unix milliseconds; probed outside the event loops
+
+	RecentLog *LogBuffer // recent lines of the node's log, or nil if they are not retained
+	previous  counterSnapshot
+}
+
+// sample holds the counter values at a point in time, given in Unix milliseconds.
+type sample struct {
+	at                int64
+	commands, in, out uint64
+}
+
+// Throughput holds per-second rates of commands, bytes read and bytes written.
+type Throughput struct{ Commands, In, Out float64 }
+
+// NewSampler returns a sampler of the given counters and of the shards in env.
+func NewSampler(totals *Counters, metrics *CommandMetrics, env *saga.Env) *Sampler {
+	return &Sampler{totals: totals, metrics: metrics, env: env}
+}
+
+// Sample records the node's memory usage in bytes, its number of clients and its counters. It is called a few times per
+// second, and calls must not be concurrent. now is in Unix milliseconds.
+func (s *Sampler) Sample(now, usedMemory int64, clients int) {
+	s.Peak(usedMemory)
+	s.add(sample{now, s.totals.Commands.Load(), s.totals.NetIn.Load(), s.totals.NetOut.Load()})
+	if now/1000 != s.previous.at/1000 {
+		s.recordHistory(now, clients)
+	}
+}
+
+// counterSnapshot holds the values of the counters whose rates History records, at a time in Unix milliseconds.
+type counterSnapshot struct {
+	at     int64
+	counts [NumMetrics]float64 // set only for the measures that are cumulative counters
+	took   [NumBuckets]uint64
+}
+
+// recordHistory adds the activity since its previous call to the history.
+func (s *Sampler) recordHistory(now int64, clients int) {
+	s.metrics.HotKeys.closeSecond(now / 1000)
+	st := s.totals
+	system, user := CPUTimes()
+	next, before := counterSnapshot{at: now}, &s.previous
+	next.counts = [NumMetrics]float64{
+		Commands: float64(st.Commands.Load()), Reads: float64(s.metrics.readCount()),
+		Errors:  float64(st.Errors.Load()),
+		BytesIn: float64(st.NetIn.Load()), BytesOut: float64(st.NetOut.Load()), CPU: (system + user).Seconds(),
+	}
+	ran := make([]uint64, len(s.env.Shards))
+	for i, h := range s.env.Shards {
+		ran[i] = h.Engine.CommandCount.Load()
+	}
+	s.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
+	m := Sample{}
+	for i, n := range next.counts { // a counter that has decreased was reset, so count from zero
+		if n < before.counts[i] {
+			before.counts[i] = 0
+		}
+		m.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
+	}
+	m.Values[Memory], m.Values[Clients] = float32(s.env.Memory.Used()), float32(clients)
+	next.took = s.metrics.LatencyCounts()
+	for i := range m.Latency {
+		m.Latency[i] = uint32(next.took[i] - min(before.took[i], next.took[i]))
+	}
+	if before.at != 0 {
+		s.History.Add(now/1000, &m)
+	}
+	*before = next
+}
+
+func (s *Sampler) add(now sample) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ring[s.next] = now
+	s.next = (s.next + 1) % sampleCount
+}
+
+// Throughput returns the average rates since the oldest sample. They are close to zero just after startup or a counter
+// reset.
+func (s *Sampler) Throughput() Throughput {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first, last := &s.ring[s.next], &s.ring[(s.next+sampleCount-1)%sampleCount]
+	rate := func(from, to uint64) float64 {
+		return float64(max(int64(to-from), 0)) * 1000 / float64(max(last.at-first.at, 1))
+	}
+	return Throughput{rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out)}
+}
+
+// Buffers returns the largest unread input and unsent output of any client, in bytes, as of the last recount.
+func (s *Sampler) Buffers() (unread, unsent int64) { return s.unread.Load(), s.unsent.Load() }
+
+// SetBuffers sets the values that Buffers returns.
+func (s *Sampler) SetBuffers(unread, unsent int64) {
+	s.unread.Store(unread)
+	s.unsent.Store(unsent)
+}
+
+// Peak records a memory usage and returns the highest usage recorded so far.
+func (s *Sampler) Peak(used int64) (peak int64) { return storeMax(&s.peak, used) }
+
+// storeMax atomically raises peak to n if n is greater, and returns the resulting value.
+func storeMax(peak *atomic.Int64, n int64) int64 {
+	for {
+		before := peak.Load()
+		if n <= before {
+			return before
+		}
+		if peak.CompareAndSwap(before, n) {
+			return n
+		}
+	}
+}
+
+// HeapBytes returns the size of the objects on the Go heap. It excludes shard records, which are stored off the heap.
+func HeapBytes() int64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}

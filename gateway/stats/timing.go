@@ -1,0 +1,115 @@
+package stats
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// Timing tracks the duration of a command whose reply is pending.
+type Timing struct {
+	Start   time.Time
+	Args    argbuf.Packed // the arguments for SLOWLOG, or empty if the command is not logged
+	Blocked time.Duration // time spent blocked, which does not count toward the duration
+
+	info  *command.Info // nil if the duration is not recorded in the command statistics
+	calls uint64        // number of calls represented; 0 until the iteration ends and the number is known
+	took  time.Duration // set if the reply arrived before calls was known
+}
+
+// SlowClient is the client that sent a timed command.
+type SlowClient interface {
+	// SlowLogOrigin returns the ID for a new slow log entry, and the client's address and name. It is called only for
+	// commands that are logged.
+	SlowLogOrigin() (id uint64, address, name string)
+}
+
+// maxFreeTimings limits the number of timings that a Loop keeps for reuse.
+const maxFreeTimings = 128
+
+// TimesEveryCall reports whether every call of a command with this number of arguments is timed.
+func (l *Loop) TimesEveryCall(limits *SlowLimits, info *command.Info, args int) bool {
+	return limits.Enabled() &&
+		(!l.fast[info.ID] || args > maxFastArgs || limits.Micros >= 0 && limits.Micros < fineGrainedMicros)
+}
+
+// Sampled reports whether a call of the command has been timed on behalf of all its calls in this iteration.
+func (l *Loop) Sampled(info *command.Info) bool { return l.byID[info.ID].nanos > 0 }
+
+// StartTimer reads the clock at the start of a timed command.
+func (l *Loop) StartTimer() time.Time {
+	l.lastStart = time.Now()
+	return l.lastStart
+}
+
+// LastStart returns the most recent result of StartTimer.
+func (l *Loop) LastStart() time.Time { return l.lastStart }
+
+// NewTiming returns a timing for a command that began at start. It must be passed to FinishTiming at most once.
+func (l *Loop) NewTiming(start time.Time) *Timing {
+	n := len(l.free) - 1
+	if n < 0 {
+		return &Timing{Start: start}
+	}
+	t := l.free[n]
+	l.free = l.free[:n]
+	*t = Timing{Start: start, Args: t.Args[:0]}
+	return t
+}
+
+func (l *Loop) recycle(t *Timing) {
+	if len(l.free) < maxFreeTimings {
+		l.free = append(l.free, t)
+	}
+}
+
+// RecordSample records the duration of a call that represents all calls of the command in this iteration that are not
+// timed individually. If pending is not nil, the reply has not arrived, and FinishTiming supplies the duration.
+func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Timing) {
+	if l.byID[info.ID].nanos = int64(took); pending != nil {
+		pending.info = info
+		l.pending = append(l.pending, pendingSample{info.ID, pending})
+	}
+}
+
+// RecordCall is like RecordSample for a call that represents only itself.
+func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Duration, pending *Timing) {
+	if pending != nil {
+		pending.info, pending.calls = info, 1
+	} else {
+		l.metrics.byID[info.ID].recordLatency(took, 1, limits.Tracking)
+	}
+	l.byID[info.ID].timedIndividually++
+}
+
+// FinishTiming records the duration of a command whose reply has arrived. The caller must not use t afterwards.
+func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
+	took := max(time.Since(t.Start)-t.Blocked, 1)
+	if len(t.Args) > 0 && l.metrics.CheckLatency(limits, took) {
+		l.metrics.LogSlow(limits, client, t.Start, took, t.Args)
+	}
+	if t.info != nil && t.calls == 0 {
+		t.took = took // flushCommands records it
+		return
+	}
+	if t.info != nil {
+		l.metrics.byID[t.info.ID].recordLatency(took, t.calls, limits.Tracking)
+	}
+	l.recycle(t)
+}
+
+// CheckLatency passes a command's duration to the latency monitor, and reports whether it belongs in the slow log.
+func (s *CommandMetrics) CheckLatency(limits *SlowLimits, took time.Duration) (slow bool) {
+	s.Latency.Record(CommandEvent, took, limits.SpikeMillis)
+	return limits.Micros >= 0 && took.Microseconds() >= limits.Micros
+}
+
+// LogSlow adds a command to the slow log. It copies args, which come from AppendLoggedArgs.
+func (s *CommandMetrics) LogSlow(
+	limits *SlowLimits, client SlowClient, start time.Time, took time.Duration, args argbuf.Packed,
+) {
+	c := SlowCommand{Began: start.UnixMicro(), Took: took.Microseconds(), Args: args}
+	c.ID, c.Client, c.Name = client.SlowLogOrigin()
+	s.SlowLog.add(c, limits.Entries)
+}
