@@ -32,7 +32,7 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 // used.
 func (n *Coordinators) AttachShards() {
 	for i, h := range n.env.Shards {
-		h.Engine.SetCoordinators(i, n)
+		h.Call(func(e *engine.Engine) { e.SetCoordinators(i, n) })
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -65,9 +66,13 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 	}
 	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime, served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
-		node.Stop()
+		var keyspaces []*keyspace.Keyspace
 		for _, h := range node.Env.Shards {
-			h.Engine.KS.Close()
+			h.Call(func(e *engine.Engine) { keyspaces = append(keyspaces, e.KS) })
+		}
+		node.Stop()
+		for _, ks := range keyspaces {
+			ks.Close()
 		}
 	})
 	return r

@@ -3,10 +3,12 @@ package coordinator
 import (
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/shadow"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -45,4 +47,13 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	n.Env.Open(topology.EvenSlots(count), shards)
 	n.Env.Cold.Store(n.coldKeys < 0)
 	return nil
+}
+
+// newRecorder returns the recorder for a new shard, which is nil unless invariants are enabled. It is then a shadow
+// copy that panics if the change record of a command does not match what the command did.
+func newRecorder() engine.Recorder {
+	if !invariants.Enabled {
+		return nil
+	}
+	return shadow.New(shard.Makers(), func(difference string) { panic(difference) })
 }

@@ -18,11 +18,9 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 	step := shard.Func(func(e *engine.Engine) { more = e.Tick(now) })
 	// tryTick runs one step on a shard if its mailbox is free, and reports whether the shard has finished its work.
 	tryTick := func(h *shard.Handle) (free, all bool) {
-		if !h.Mailbox.TryLock() {
-			return false, false
-		}
-		defer h.Mailbox.Unlock()
-		return true, !h.Mailbox.Invoke(step) || !more
+		more = false // A step that panics counts as finished.
+		free = h.TryRun(step)
+		return free, free && !more
 	}
 	keys, behind := int64(0), []*shard.Handle(nil)
 	for _, h := range n.Env.Shards {
@@ -30,7 +28,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 		if !free {
 			h.Send(shard.Func(func(e *engine.Engine) { e.Tick(now) }))
 		}
-		if keys += h.Engine.Keys.Load(); !all {
+		if keys += h.Stats().Keys.Load(); !all {
 			behind = append(behind, h)
 		}
 	}

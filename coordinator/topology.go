@@ -164,7 +164,7 @@ func countKeys(e *engine.Engine) {
 	for db := range keyspace.Databases {
 		keys += e.KS.Len(db)
 	}
-	e.Keys.Store(int64(keys))
+	e.Stats.Keys.Store(int64(keys))
 }
 
 // closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it

@@ -143,7 +143,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 				c.then(d)
 			})
 			r.expect(c.open, 6, c.keys)
-			if n := r.node.Env.Shards[0].Engine.Keys.Load(); n != int64(c.keys) {
+			if n := r.node.Env.Shards[0].Stats().Keys.Load(); n != int64(c.keys) {
 				t.Errorf("the published key count is %d", n)
 			}
 			// The shard then moves away and is lost there.
@@ -169,10 +169,10 @@ func TestShardDiscardsStaleData(t *testing.T) {
 func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
-	for !h.Mailbox.TryLock() {
+	for !h.TryLock() {
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Unlock()
+	defer h.Unlock()
 	for _, p := range list {
 		r.assign(p)
 	}

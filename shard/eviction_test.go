@@ -23,15 +23,16 @@ import (
 
 // limitedNode is a set of shards with a memory limit.
 type limitedNode struct {
-	t      rapid.TB
-	actors *actor.ActorSystem
-	table  *command.Table
-	cfg    *engine.Config
-	memory *shard.Memory
-	slots  *topology.Slots
-	shards []*shard.Handle
-	now    int64
-	events map[string]int // counts by event name
+	t       rapid.TB
+	actors  *actor.ActorSystem
+	table   *command.Table
+	cfg     *engine.Config
+	memory  *shard.Memory
+	slots   *topology.Slots
+	shards  []*shard.Handle
+	engines []*engine.Engine // by shard
+	now     int64
+	events  map[string]int // counts by event name
 }
 
 // Notify implements engine.Effects.
@@ -62,7 +63,7 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.shards = append(n.shards, h)
+		n.shards, n.engines = append(n.shards, h), append(n.engines, e)
 	}
 	n.memory.SetShards(n.shards)
 	n.memory.SetLimit(limit)
@@ -71,8 +72,8 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 
 func (n *limitedNode) close() {
 	n.actors.Shutdown()
-	for _, h := range n.shards {
-		h.Engine.KS.Close()
+	for _, e := range n.engines {
+		e.KS.Close()
 	}
 }
 
@@ -93,12 +94,12 @@ func (n *limitedNode) do(strs ...string) string {
 	}
 	in := slot.Of(args[key])
 	h := n.shards[n.slots.Shard(in)]
-	for !h.Mailbox.TryLock() { // the actor may still be starting
+	for !h.TryLock() { // the actor may still be starting
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Unlock()
+	defer h.Unlock()
 	var out reply.Writer
-	if !h.Mailbox.Invoke(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
+	if !h.Execute(&engine.Request{Cmd: info, Slot: in, Key: key, Args: args, Out: &out, Now: n.now}) {
 		n.t.Fatal("the command panicked")
 	}
 	return strings.TrimSpace(string(out.Buf))
@@ -106,16 +107,16 @@ func (n *limitedNode) do(strs ...string) string {
 
 // used returns the total memory use of the shards.
 func (n *limitedNode) used() (sum int64) {
-	for _, h := range n.shards {
-		used, _ := h.Engine.MemoryUsage()
+	for _, e := range n.engines {
+		used, _ := e.MemoryUsage()
 		sum += used
 	}
 	return sum
 }
 
 func (n *limitedNode) evicted() (sum int) {
-	for _, h := range n.shards {
-		sum += int(h.Engine.KS.EvictedTotal())
+	for _, e := range n.engines {
+		sum += int(e.KS.EvictedTotal())
 	}
 	return sum
 }

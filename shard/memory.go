@@ -121,13 +121,13 @@ var freeSome = Func(func(e *engine.Engine) { e.FreeDeleted() })
 func (m *Memory) freeShards(locked *Handle) (freed, busy bool) {
 	for _, h := range m.shards {
 		switch {
-		case !h.Engine.Freeing.Load():
+		case !h.Stats().Freeing.Load():
 		case h == locked:
-			h.Mailbox.Invoke(freeSome)
+			h.mailbox.Invoke(freeSome)
 			freed = true
-		case h.Mailbox.TryLockSpin():
-			h.Mailbox.Invoke(freeSome)
-			h.Mailbox.Unlock()
+		case h.TryLockSpin():
+			h.mailbox.Invoke(freeSome)
+			h.Unlock()
 			freed = true
 		default:
 			busy = true
@@ -238,7 +238,7 @@ func (v *evictor) pickShard() int {
 		n := int64(0)
 		for _, h := range v.shards {
 			if h.RemotePrimary() == 0 {
-				n += 1 + max(h.Engine.Evictable.Load(), 0) // the count is stale, so it may be too low or even negative
+				n += 1 + max(h.Stats().Evictable.Load(), 0) // the count is stale, so it may be too low or even negative
 			}
 			v.cumulativeKeys = append(v.cumulativeKeys, n)
 		}
@@ -258,15 +258,15 @@ func (v *evictor) visit(at int, f Func, tries int) (visited bool) {
 	case h.RemotePrimary() != 0 || !tryLock(h, tries):
 		return false
 	default:
-		defer h.Mailbox.Unlock()
+		defer h.Unlock()
 	}
-	h.Mailbox.Invoke(f)
+	h.mailbox.Invoke(f)
 	return true
 }
 
 // tryLock tries to lock a shard's mailbox. It sleeps between tries, because the lock holder may be waiting for a CPU.
 func tryLock(h *Handle, tries int) bool {
-	for ; !h.Mailbox.TryLock(); time.Sleep(lockRetryDelay) {
+	for ; !h.TryLock(); time.Sleep(lockRetryDelay) {
 		if tries--; tries == 0 {
 			return false
 		}
@@ -295,7 +295,7 @@ func (v *evictor) sampleAllShards() bool {
 	v.SetNothingToEvict()
 	for i, h := range v.shards {
 		if !v.visit(i, func(e *engine.Engine) { v.progressed = e.SampleForEviction(i, &v.pool, v.random) }, fullPassLockAttempts) {
-			v.progressed = h.RemotePrimary() == 0 && h.Engine.Evictable.Load() > 0
+			v.progressed = h.RemotePrimary() == 0 && h.Stats().Evictable.Load() > 0
 		}
 		if v.progressed {
 			v.SetEvictable()

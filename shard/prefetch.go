@@ -48,7 +48,7 @@ func (a *Prefetcher) Fetch() {
 		a.lockShards()
 		a.prefetchLookups()
 		for _, h := range a.shards {
-			h.Mailbox.Unlock()
+			h.Unlock()
 		}
 	}
 	clear(a.list) // the names point into the caller's memory
@@ -58,11 +58,11 @@ func (a *Prefetcher) Fetch() {
 // lockShards locks the shards' mailboxes and drops the shards that are busy, along with their keys.
 func (a *Prefetcher) lockShards() {
 	for _, h := range a.shards {
-		data.PrefetchLine(h.Mailbox)
-		h.Engine.PrefetchFields()
+		data.PrefetchLine(h.mailbox)
+		h.engine.PrefetchFields()
 	}
 	all := len(a.shards)
-	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.Mailbox.TryLock() }); len(a.shards) < all {
+	if a.shards = slices.DeleteFunc(a.shards, func(h *Handle) bool { return !h.TryLock() }); len(a.shards) < all {
 		a.list = slices.DeleteFunc(a.list, func(c lookup) bool { return !slices.Contains(a.shards, c.h) })
 	}
 }
@@ -70,32 +70,32 @@ func (a *Prefetcher) lockShards() {
 // prefetchLookups follows one level of pointers at a time for all keys and shards, so that the cache misses overlap.
 func (a *Prefetcher) prefetchLookups() {
 	for _, h := range a.shards {
-		h.Engine.KS.PrefetchFields()
+		h.engine.KS.PrefetchFields()
 	}
 	a.prefetchTasks(1)
 	for i := range a.list {
 		c := &a.list[i]
-		ks := c.h.Engine.KS
+		ks := c.h.engine.KS
 		ks.KeyInSlot(&c.key, int(c.key.DB), c.key.Slot, c.key.Name)
 		c.key.PrefetchTable(ks)
 	}
 	a.prefetchTasks(2)
 	for i := range a.list {
-		a.list[i].h.Engine.KS.PrefetchGroup(&a.list[i].key)
+		a.list[i].h.engine.KS.PrefetchGroup(&a.list[i].key)
 	}
 	a.prefetchTasks(3)
 	for i := range a.list {
-		a.list[i].key.PrefetchPage(a.list[i].h.Engine.KS)
+		a.list[i].key.PrefetchPage(a.list[i].h.engine.KS)
 	}
 	for i := range a.list {
-		a.list[i].h.Engine.KS.PrefetchRecord(&a.list[i].key)
+		a.list[i].h.engine.KS.PrefetchRecord(&a.list[i].key)
 	}
 }
 
 func (a *Prefetcher) prefetchTasks(depth int) {
 	if a.saga != 0 {
 		for _, h := range a.shards {
-			h.Engine.PrefetchTask(a.saga, depth)
+			h.engine.PrefetchTask(a.saga, depth)
 		}
 	}
 }

@@ -144,20 +144,3 @@ func (p *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 	})
 	return done
 }
-
-// Call runs f on the shard and waits for it to return. f runs on the calling goroutine if the shard is idle, and is
-// sent as a message otherwise. Call blocks, so event loops must not use it.
-func (h *Handle) Call(f func(*engine.Engine)) {
-	ended := make(chan struct{})
-	run := Func(func(e *engine.Engine) {
-		defer close(ended)
-		f(e)
-	})
-	if h.Mailbox.TryLockSpin() {
-		h.Mailbox.Invoke(run)
-		h.Mailbox.Unlock()
-	} else {
-		h.Send(run)
-	}
-	<-ended
-}

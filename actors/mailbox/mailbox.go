@@ -109,6 +109,9 @@ func (m *Mailbox) TryLockSpin() bool {
 	return false
 }
 
+// Locked reports whether any goroutine holds the mailbox lock. It is meant for assertions.
+func (m *Mailbox) Locked() bool { return m.state.Load() == locked }
+
 // Unlock releases the mailbox lock. It first processes messages that were posted while the lock was held, so that brief
 // contention costs no goroutine switch. It processes at most maxRunOnUnlock of them, to limit how long the next caller
 // waits, and schedules drain for the rest.

@@ -91,7 +91,7 @@ func (s *shardNode) overdue() (keys []string) {
 func (r *reference) restoreOverdue(m *historyEntry) {
 	for _, key := range m.overdue {
 		if by := r.expiredBy[key]; by != nil && (by.dead || by.superseded) {
-			r.w.o.Setup.do(r.handle.Engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
+			r.w.o.Setup.do(r.engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (r *reference) restoreOverdue(m *historyEntry) {
 // expire removes an expired key from the reference node.
 func (r *reference) expire(m *historyEntry) {
 	var k keyspace.Key
-	ks := r.handle.Engine.KS
+	ks := r.engine.KS
 	ks.Key(&k, 0, []byte(m.expiredKey))
 	at := ks.Peek(&k)
 	if at == 0 && r.expiredBy[m.expiredKey] != nil && r.expiredBy[m.expiredKey].dead {

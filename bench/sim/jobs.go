@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/mailbox"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 )
@@ -124,9 +123,7 @@ func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 // handle returns a shard handle for use by one job.
 func (j *jobs) handle(i int) *shard.Handle {
 	s := j.p.shard(i)
-	h := &shard.Handle{Index: i, Mailbox: mailbox.New(), Engine: s.engine}
-	h.Mailbox.RegisterHandlers(shardInvoker{j, s}, nil)
-	return h
+	return shard.NewSimulatedHandle(i, s.engine, shardInvoker{j, s})
 }
 
 // shardInvoker runs a job's messages on a shard, as the shard's actor would.

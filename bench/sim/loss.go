@@ -54,9 +54,9 @@ func (r *reference) restoreLostShards(m *historyEntry) (undo func()) {
 // swapShard replaces the keys of a shard and returns the previous ones.
 func (r *reference) swapShard(index int, keys []savedKey) (had []savedKey) {
 	var k keyspace.Key
-	ks := r.handle.Engine.KS
+	ks := r.engine.KS
 	for db := range usedDatabases {
-		for _, name := range keysOf(r.handle.Engine, db) {
+		for _, name := range keysOf(r.engine, db) {
 			if r.w.o.Setup.slots.Shard(slot.Of([]byte(name))) == index {
 				ks.Key(&k, db, []byte(name))
 				at := ks.Peek(&k)

@@ -23,7 +23,7 @@ import (
 type reference struct {
 	w         *World
 	runner    *saga.Runner
-	handle    *shard.Handle
+	engine    *engine.Engine
 	watches   map[*op][]saga.Watch         // with the versions that the reference assigned
 	moved     map[int]bool                 // shards that have lost their watches
 	expiredBy map[string]*process          // the process that last expired each key
@@ -62,7 +62,7 @@ func (w *World) replay() {
 			}
 		}
 	}
-	if got, want := w.o.Setup.dump(engines), w.o.Setup.dump([]*engine.Engine{r.handle.Engine}); got != want {
+	if got, want := w.o.Setup.dump(engines), w.o.Setup.dump([]*engine.Engine{r.engine}); got != want {
 		w.fail("the final state is\n%s\nbut the serial replay gives\n%s", got, want)
 	}
 }
@@ -76,12 +76,12 @@ func newReference(w *World) (*reference, func()) {
 	if err != nil {
 		panic(err)
 	}
-	for !h.Mailbox.TryLock() { // Wait for the actor to process its start message.
+	for !h.TryLock() { // Wait for the actor to process its start message.
 	}
-	h.Mailbox.Unlock()
+	h.Unlock()
 	env := saga.NewEnv(s.table, topology.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
-	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, expiredBy: map[string]*process{}, moved: map[int]bool{}}
+	r := &reference{w: w, runner: env.NewRunner(), engine: e, watches: map[*op][]saga.Watch{}, expiredBy: map[string]*process{}, moved: map[int]bool{}}
 	r.lost = map[*historyEntry][]savedKey{}
 	return r, func() {
 		system.Shutdown()
@@ -123,7 +123,7 @@ func (r *reference) resetShard(m *historyEntry) {
 func (r *reference) run(o *op) (text string, blocked bool) {
 	info := r.w.info(o)
 	if info.Route == command.RouteSingle {
-		return r.w.o.Setup.do(r.handle.Engine, 0, o.args), false
+		return r.w.o.Setup.do(r.engine, 0, o.args), false
 	}
 	call := r.w.call(o, info)
 	call.Now = startTime
@@ -135,8 +135,8 @@ func (r *reference) run(o *op) (text string, blocked bool) {
 			blocked = true
 			for _, key := range b.Keys {
 				var k keyspace.Key
-				r.handle.Engine.KS.Key(&k, b.DB, key)
-				r.handle.Engine.RemoveWaiter(&k, b.Waiter)
+				r.engine.KS.Key(&k, b.DB, key)
+				r.engine.RemoveWaiter(&k, b.Waiter)
 			}
 		}
 	}

@@ -211,8 +211,10 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		g.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
 		for n, h := range g.Node.Env.Shards {
-			_, _, seed := h.Engine.KS.Params()
-			copies[n] = h.Engine.KS.NewReplacement(seed)
+			h.Call(func(e *engine.Engine) {
+				_, _, seed := e.KS.Params()
+				copies[n] = e.KS.NewReplacement(seed)
+			})
 			defer copies[n].Close()
 		}
 		apply := func(p *changelog.Part) error {

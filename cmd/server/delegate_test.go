@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -19,12 +20,9 @@ func TestCallsAreDelegated(t *testing.T) {
 		const incr = "return redis.call('INCR', KEYS[1])"
 		at := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte("limiter")))
 		primary := at % len(nodes)
-		commands := func() uint64 {
-			h := nodes[primary].Node.Env.Shards[at]
-			for !h.Mailbox.TryLockSpin() {
-			}
-			defer h.Mailbox.Unlock()
-			return h.Engine.Commands
+		commands := func() (n uint64) {
+			nodes[primary].Node.Env.Shards[at].Call(func(e *engine.Engine) { n = e.Commands })
+			return n
 		}
 		other := 0
 		for key := "x"; ; key += "x" { // find a key on a different node than "limiter"

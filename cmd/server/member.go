@@ -263,8 +263,8 @@ func (m *member) shardLoads() (loads []catalog.ShardLoad) {
 	d := m.g.Node.Env.Topology.Load()
 	for i, h := range m.g.Node.Env.Shards {
 		if d.IsLocal(i) && h.RemotePrimary() == 0 {
-			resident := h.Engine.Resident.Load()
-			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, OpsPerSec: int64(m.g.Server.Samples.ShardRates.Rate(i))})
+			resident := h.Stats().Resident.Load()
+			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Stats().Keys.Load(), Load: resident / catalog.LoadUnit, OpsPerSec: int64(m.g.Server.Samples.ShardRates.Rate(i))})
 		}
 	}
 	return loads

@@ -81,7 +81,7 @@ func (r *memoryReporter) broadcast(g *Gateway, periodic bool) {
 // fullShards returns the shards of this node that had reached data.Capacity at their last tick.
 func (g *Gateway) fullShards() (shards []int) {
 	for i, h := range g.Node.Env.Shards {
-		if h.RemotePrimary() == 0 && h.Engine.Utilization.Load() >= 1000 {
+		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 {
 			shards = append(shards, i)
 		}
 	}

@@ -69,7 +69,7 @@ func (v *mover) applyToShard(a migrate.Action) {
 			e.Unseal()
 		})
 	case migrate.BeginImport:
-		v.onShard(func(e *engine.Engine) {
+		v.handle.RunOrSend(func(e *engine.Engine) {
 			if e.Closed() {
 				e.BeginImport(a.Move, shard.Makers())
 			}
@@ -80,7 +80,7 @@ func (v *mover) applyToShard(a migrate.Action) {
 			r.complete = e.ImportComplete()
 		})
 	case migrate.Discard:
-		v.onShard((*engine.Engine).AbortImport)
+		v.handle.RunOrSend((*engine.Engine).AbortImport)
 	case migrate.Drop, migrate.Open: // done when the node applies the new topology
 	}
 }
@@ -88,7 +88,7 @@ func (v *mover) applyToShard(a migrate.Action) {
 // onSource is like onShard, but skips f if the shard has closed or its epoch has changed since the move began.
 func (v *mover) onSource(f func(e *engine.Engine)) {
 	epoch := v.initial.Epoch
-	v.onShard(func(e *engine.Engine) {
+	v.handle.RunOrSend(func(e *engine.Engine) {
 		if !e.Closed() && e.Epoch() == epoch {
 			f(e)
 		}
@@ -99,20 +99,10 @@ func (v *mover) onSource(f func(e *engine.Engine)) {
 // unless f overwrites it, so that a panic is reported as a failure.
 func (v *mover) runWithResult(r shardResult, f func(e *engine.Engine, r *shardResult)) {
 	r.err = errShardPanic
-	v.onShard(func(e *engine.Engine) {
+	v.handle.RunOrSend(func(e *engine.Engine) {
 		defer func() { v.in.addResult(r) }()
 		f(e, &r)
 	})
-}
-
-// onShard runs f on the shard: inline if the mailbox lock is free, and otherwise as a message.
-func (v *mover) onShard(f func(e *engine.Engine)) {
-	if l := v.handle.Mailbox; l.TryLockSpin() {
-		l.Invoke(shard.Func(f))
-		l.Unlock()
-		return
-	}
-	v.handle.Send(shard.Func(f))
 }
 
 // proposal is an in-flight request to the catalog to commit or abort a move.

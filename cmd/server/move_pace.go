@@ -72,7 +72,7 @@ func (v *mover) mayExport() bool {
 		return true
 	}
 	p.recentCommands += v.commandDelta()
-	behind := v.handle.Engine.ExportPendingBytes.Load() > migrate.SealBelow
+	behind := v.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
 	limit := 1
 	if p.recentCommands == 0 || behind {
 		limit = maxIdleChunks

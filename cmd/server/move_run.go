@@ -78,7 +78,7 @@ func (v *mover) step(ev events) {
 		if v.g.peers.Suspected(v.initial.MoveTarget) {
 			v.execute(s.Suspected(v.now()))
 		}
-		v.execute(s.Tick(v.now(), int(v.handle.Engine.ExportPendingBytes.Load())))
+		v.execute(s.Tick(v.now(), int(v.handle.Stats().ExportPendingBytes.Load())))
 		v.pauseIfAcked()
 		v.exportChunk()
 		v.updateStatus()

@@ -125,7 +125,7 @@ func (rm *rdbManager) peerChanges() (sum uint64) {
 func (rm *rdbManager) localChanges() (n uint64) {
 	for _, h := range rm.g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
-			n += h.Engine.ChangeCount.Load()
+			n += h.Stats().ChangeCount.Load()
 		}
 	}
 	return n

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // waitTimeout bounds waits for events that must happen.
@@ -328,11 +329,11 @@ func TestClusterWideDebug(t *testing.T) {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
 		for i, g := range nodes {
 			for _, h := range g.Node.Env.Shards {
-				until(t, "idle", h.Mailbox.TryLock)
-				if h.Engine.KS.ActiveExpiryOff != off {
-					t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)
-				}
-				h.Mailbox.Unlock()
+				h.Call(func(e *engine.Engine) {
+					if e.KS.ActiveExpiryOff != off {
+						t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)
+					}
+				})
 			}
 		}
 	}

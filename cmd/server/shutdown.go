@@ -382,7 +382,7 @@ func (s *shutdown) reportRemaining(shards int, first bool, me *topology.Member) 
 func (g *Gateway) keyCount() (keys int64) {
 	for _, h := range g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
-			keys += h.Engine.Keys.Load()
+			keys += h.Stats().Keys.Load()
 		}
 	}
 	return keys

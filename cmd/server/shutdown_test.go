@@ -14,8 +14,8 @@ func busyShard(t *testing.T, g *server.Gateway) (release func()) {
 	t.Helper()
 	for _, h := range g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
-			eventually(t, "an idle shard", h.Mailbox.TryLock)
-			return h.Mailbox.Unlock
+			eventually(t, "an idle shard", h.TryLock)
+			return h.Unlock
 		}
 	}
 	t.Fatal("the node has no shards")

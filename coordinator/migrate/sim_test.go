@@ -361,7 +361,7 @@ func (w *world) step() {
 		w.now += int64(w.rand.Intn(20))
 		n.e.Tick(w.now)
 		if n.source != nil {
-			w.dispatch(n, n.source.Tick(w.now, int(n.e.ExportPendingBytes.Load())))
+			w.dispatch(n, n.source.Tick(w.now, int(n.e.Stats.ExportPendingBytes.Load())))
 		}
 	case k < 91:
 		if len(w.proposals) > 0 {

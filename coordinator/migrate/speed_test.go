@@ -142,7 +142,7 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 					f.write()
 				}
 				longest = max(longest, f.now-f.wrote)
-				f.dispatch(f.source.Tick(f.now, int(f.from.ExportPendingBytes.Load())))
+				f.dispatch(f.source.Tick(f.now, int(f.from.Stats.ExportPendingBytes.Load())))
 				f.work(t)
 				for budget += floodLink; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {
 					chunk := f.inFlight[0]

@@ -77,9 +77,9 @@ func dbsize(t *saga.Tx) {
 }
 
 // countKeysIn returns the number of keys that the given shards hold in database db.
-func countKeysIn(shards []*shard.Handle, db int) (n int) {
-	for _, h := range shards {
-		n += h.Engine.KS.Len(db)
+func countKeysIn(shards []shard.View, db int) (n int) {
+	for _, s := range shards {
+		n += s.KeyCount(db)
 	}
 	return n
 }
@@ -240,12 +240,11 @@ func keys(t *saga.Tx) {
 	if shards := t.LockedShards(); shards != nil {
 		from, n, visited := len(t.Out.Buf), 0, 0
 		left := countKeysIn(shards, t.DB)
-		for _, h := range shards {
+		for _, s := range shards {
 			t.Out.Buf = slices.Grow(t.Out.Buf, min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, left), t.ReplyLimit()))
-			size := h.Engine.KS.Len(t.DB)
+			size := s.KeyCount(t.DB)
 			visited, left = visited+size, left-size
-			h.Engine.KS.Advance(t.Now)
-			n += h.Engine.WriteKeys(t.Out, t.DB, t.Args[1])
+			n += s.WriteKeys(t.Out, t.DB, t.Args[1], t.Now)
 		}
 		t.Out.ArrayAt(from, n)
 		return
@@ -317,9 +316,9 @@ func pickShard(t *saga.Tx) (shard int, ok bool) {
 	if total == 0 {
 		return 0, false
 	}
-	random := int64(shards[0].Engine.Random() >> 1)
-	keysOf := func(i int) int64 { return int64(shards[i].Engine.KS.Len(t.DB)) }
-	return shards[shardOfNthKey(random%total, keysOf)].Index, true
+	random := int64(shards[0].Random() >> 1)
+	keysOf := func(i int) int64 { return int64(shards[i].KeyCount(t.DB)) }
+	return shards[shardOfNthKey(random%total, keysOf)].Index(), true
 }
 
 // shardOfNthKey returns the index of the shard that holds the key with the given number, when keys are numbered

@@ -31,9 +31,9 @@ func TestInlinePanicRollsBack(t *testing.T) {
 		n.now += 20
 		run()
 	}
-	for _, h := range n.env.Shards {
-		h.Engine.KS.ActiveExpiryOff = true
-		h.Engine.KS.Events = panicOnExpiry{}
+	for _, e := range n.engines {
+		e.KS.ActiveExpiryOff = true
+		e.KS.Events = panicOnExpiry{}
 	}
 	n.expect("MSET a 1 b 2 c 3", "+OK")
 	n.expect("RPUSH list x", ":1")
@@ -54,7 +54,7 @@ func TestInlinePanicRollsBack(t *testing.T) {
 func TestScriptsRespectLocks(t *testing.T) {
 	n := newLocalNode(t, 1)
 	n.do("SET from new")
-	n.env.Shards[0].Engine.HandleTask(&engine.Task{
+	n.engines[0].HandleTask(&engine.Task{
 		Saga: 1, Attempt: 1, Now: n.now, Kind: engine.TaskRun, First: true,
 		Work: engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "locked"}}}},
 	})

@@ -100,8 +100,8 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 
 // blockedKeys returns the number of keys that have waiters, summed over all shards.
 func (n *localNode) blockedKeys() (keys int) {
-	for _, h := range n.env.Shards {
-		keys += h.Engine.Waiting()
+	for _, e := range n.engines {
+		keys += e.Waiting()
 	}
 	return keys
 }

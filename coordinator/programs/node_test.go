@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,7 @@ type localNode struct {
 	t         testing.TB
 	env       *saga.Env
 	runner    *saga.Runner
+	engines   []*engine.Engine // by shard; the test uses them directly, because the actors stay idle
 	config    *engine.Config
 	now       int64
 	db        int
@@ -51,6 +53,25 @@ func (localConn) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Wr
 	out.OK()
 }
 
+// spawnShards starts an actor for each engine and waits until all of them are idle.
+func spawnShards(t testing.TB, engines []*engine.Engine) (handles []*shard.Handle) {
+	t.Helper()
+	system := actor.NewActorSystem()
+	t.Cleanup(system.Shutdown)
+	for i, e := range engines {
+		h, err := shard.Spawn(system, i, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for !h.TryLock() { // The actor has to process its start message first.
+			runtime.Gosched()
+		}
+		h.Unlock()
+		handles = append(handles, h)
+	}
+	return handles
+}
+
 func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Helper()
 	n := &localNode{t: t, config: engine.DefaultConfig(), now: enginetest.StartTime, proto: reply.RESP2}
@@ -64,26 +85,16 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	system := actor.NewActorSystem()
-	t.Cleanup(system.Shutdown)
-	handles := make([]*shard.Handle, shards)
-	for i := range handles {
+	for i := range shards {
 		first, count := topology.SlotRange(i, shards)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*localEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
 		})
 		t.Cleanup(e.KS.Close)
-		if handles[i], err = shard.Spawn(system, i, e); err != nil {
-			t.Fatal(err)
-		}
+		n.engines = append(n.engines, e)
 	}
-	for _, h := range handles { // wait for each mailbox to process its startup message
-		for !h.Mailbox.TryLock() {
-		}
-		h.Mailbox.Unlock()
-	}
-	n.env = saga.NewEnv(table, topology.EvenSlots(shards), handles, Commands())
+	n.env = saga.NewEnv(table, topology.EvenSlots(shards), spawnShards(t, n.engines), Commands())
 	n.env.Config.Store(n.config)
 	n.runner = n.env.NewRunner()
 	return n
@@ -137,7 +148,7 @@ func (n *localNode) single(info *command.Info, args [][]byte, out *reply.Writer)
 	at := n.env.KeyAt(info, args)
 	keySlot := slot.Of(args[at])
 	r := engine.Request{Cmd: info, DB: n.db, Slot: keySlot, Key: at, Args: args, Out: out, Now: n.now}
-	n.env.Shards[n.env.Slots.Shard(keySlot)].Engine.Handle(&r)
+	n.engines[n.env.Slots.Shard(keySlot)].Handle(&r)
 }
 
 func (n *localNode) inline(call *saga.Call) {

@@ -46,7 +46,7 @@ func (d *loopback) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID
 func (d *loopback) Self() topology.IncarnationID { return 1 }
 
 // Do implements participant.Host.
-func (d *loopback) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask(t) }
+func (d *loopback) Do(t *engine.Task) { d.n.engines[t.Shard].HandleTask(t) }
 
 // Prefetch implements participant.Host.
 func (d *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
@@ -87,8 +87,8 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
 	d := &loopback{n: n}
 	d.participants = participant.New(d, 0, saga.IncarnationOf)
-	for i, h := range n.env.Shards {
-		h.Engine.SetCoordinators(i, d)
+	for i, e := range n.engines {
+		e.SetCoordinators(i, d)
 	}
 	if n.env.NewWorkspace == nil {
 		n.env.NewWorkspace = func() *engine.Engine {
@@ -112,8 +112,8 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	if !d.c.Ended() {
 		n.t.Fatalf("%s did not finish", args)
 	}
-	for i, h := range n.env.Shards {
-		if h.Engine.SagaCount() != 0 || h.Engine.AnyLocked() {
+	for i, e := range n.engines {
+		if e.SagaCount() != 0 || e.AnyLocked() {
 			n.t.Fatalf("%s: shard %d still holds saga state or locks", args, i)
 		}
 	}
@@ -189,12 +189,12 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 		t.Errorf("large writes: got requests %q", d.kinds)
 	}
 	n.expect("STRLEN much", fmt.Sprint(":", saga.MaxWorkspaceBytes/2*3))
-	for _, h := range n.env.Shards { // move the shards' clocks ahead of the coordinator's
-		h.Engine.KS.Advance(n.now + 1)
+	for _, e := range n.engines { // move the shards' clocks ahead of the coordinator's
+		e.KS.Advance(n.now + 1)
 	}
 	n.do("SET late 1 PX 10000")
-	for _, h := range n.env.Shards {
-		h.Engine.KS.Advance(n.now + 2)
+	for _, e := range n.engines {
+		e.KS.Advance(n.now + 2)
 	}
 	if d := n.runCoordinated(5, evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
 		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", d.kinds)

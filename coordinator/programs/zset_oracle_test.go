@@ -353,7 +353,7 @@ func encodingOf(o *zsetOracle, key string) string {
 }
 
 func (n *zsetNode) encoding(key string) string {
-	ks := n.env.Shards[n.env.ShardOf([]byte(key))].Engine.KS
+	ks := n.engines[n.env.ShardOf([]byte(key))].KS
 	var k keyspace.Key
 	ks.KeyInSlot(&k, 0, slot.Of([]byte(key)), []byte(key))
 	r := ks.Peek(&k)

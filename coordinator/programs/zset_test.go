@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/mailbox"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -22,6 +21,7 @@ type zsetNode struct {
 	t       testing.TB
 	env     *saga.Env
 	runner  *saga.Runner
+	engines []*engine.Engine // by shard; the test uses them directly, because the actors stay idle
 	config  *engine.Config
 	events  []string
 	blocked []*saga.Blocked // one entry per command that blocked
@@ -52,17 +52,16 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handles := make([]*shard.Handle, shards)
-	for i := range handles {
+	for i := range shards {
 		first, count := topology.SlotRange(i, shards)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*zsetEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
 		})
 		t.Cleanup(e.KS.Close)
-		handles[i] = &shard.Handle{Index: i, Mailbox: mailbox.New(), Engine: e}
+		n.engines = append(n.engines, e)
 	}
-	n.env = saga.NewEnv(table, topology.EvenSlots(shards), handles, Commands())
+	n.env = saga.NewEnv(table, topology.EvenSlots(shards), spawnShards(t, n.engines), Commands())
 	n.runner = n.env.NewRunner()
 	return n
 }
@@ -99,7 +98,7 @@ func (n *zsetNode) raw(fields ...string) []byte {
 	if info.Route == command.RouteSingle {
 		r := engine.Request{Cmd: info, Key: n.env.KeyAt(info, args), Args: args, Out: &out, Now: n.now}
 		r.Slot = slot.Of(args[r.Key])
-		n.env.Shards[n.env.ShardOf(args[r.Key])].Engine.Handle(&r)
+		n.engines[n.env.ShardOf(args[r.Key])].Handle(&r)
 		return out.Buf
 	}
 	call := saga.Call{Cmd: info, Args: args, Now: n.now, Out: &out}
@@ -207,7 +206,7 @@ func TestZsetStoreRollback(t *testing.T) {
 	n := newZsetNode(t, 1)
 	n.do("ZADD a 1 x 2 y")
 	n.do("ZADD dst 7 old")
-	e := n.env.Shards[0].Engine
+	e := n.engines[0]
 	var j keyspace.Journal
 	var out reply.Writer
 	args := [][]byte{[]byte("~zstore"), []byte("dst"), []byte("zunionstore"), []byte("m"), []byte("\x00\x00\x00\x00\x00\x00\xf0\x3f")}

@@ -102,7 +102,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 		}
 		st.shard, st.keysLeft = s.Index, 0
 		for _, s := range shards[i:] {
-			st.keysLeft += s.Engine.Keys.Load()
+			st.keysLeft += s.Stats().Keys.Load()
 		}
 		if r.progress.Store(new(st)); i == 0 {
 			r.mgr.opts.Logger.Info("full sync started", "partner", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
@@ -111,7 +111,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			return err
 		}
 		r.mgr.counters.fullSyncs.Add(1)
-		st.keysSent, st.took = st.keysSent+s.Engine.Keys.Load(), time.Since(st.began)
+		st.keysSent, st.took = st.keysSent+s.Stats().Keys.Load(), time.Since(st.began)
 	}
 	return nil
 }

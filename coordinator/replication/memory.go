@@ -119,7 +119,7 @@ func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 	}
 	now := growthBaseline(1)
 	for _, s := range r.mgr.opts.Shards {
-		now += growthBaseline(s.Engine.Resident.Load())
+		now += growthBaseline(s.Stats().Resident.Load())
 	}
 	if *g == 0 {
 		*g = now

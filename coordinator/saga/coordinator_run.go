@@ -157,7 +157,7 @@ func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
 }
 
 // lockedShards implements executor.
-func (r *run) lockedShards(*Tx) []*shard.Handle { return nil }
+func (r *run) lockedShards(*Tx) []shard.View { return nil }
 
 // runLocal implements executor.
 func (r *run) runLocal(t *Tx, cmd *command.Info, args [][]byte) {

@@ -1,9 +1,9 @@
 package saga
 
 import (
-	"math/bits"
 	"slices"
 
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -13,14 +13,15 @@ import (
 type footprint struct {
 	env  *Env
 	keys []keyRef
-	need shardSet
+	need shard.Set
 	// whole holds the shards in which the call needs every key.
-	whole      shardSet
+	whole      shard.Set
 	keyScratch []command.KeyPos
 }
 
 func (e *Env) newFootprint() footprint {
-	return footprint{env: e, need: e.newShardSet(), whole: e.newShardSet()}
+	shards := e.Slots.Shards()
+	return footprint{env: e, need: shard.NewSet(shards), whole: shard.NewSet(shards)}
 }
 
 // keyRef is a key of a call, along with its shard.
@@ -29,22 +30,6 @@ type keyRef struct {
 	db    int
 	shard int
 }
-
-// shardSet is a set of shard numbers.
-type shardSet []uint64
-
-func (s shardSet) add(i int)      { s[i/64] |= 1 << (i % 64) }
-func (s shardSet) has(i int) bool { return s[i/64]>>(i%64)&1 != 0 }
-
-func (s shardSet) each(f func(int)) {
-	for w, set := range s {
-		for ; set != 0; set &= set - 1 {
-			f(w*64 + bits.TrailingZeros64(set))
-		}
-	}
-}
-
-func (e *Env) newShardSet() shardSet { return make(shardSet, (e.Slots.Shards()+63)/64) }
 
 // collect computes the footprint of a call or a batch.
 func (f *footprint) collect(call *Call) {
@@ -81,7 +66,7 @@ func (f *footprint) add(call *Call) {
 	}
 	if f.mayUseAnyShard(call) {
 		for i := range f.env.Slots.Shards() {
-			f.need.add(i)
+			f.need.Add(i)
 		}
 	}
 }
@@ -120,14 +105,14 @@ func selectedDB(args [][]byte, db int) int {
 func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db int) {
 	if cmd == call.Cmd && f.env.commands[cmd.ID].StartSlot != nil {
 		if in, ok := f.env.StartSlot(call); ok {
-			f.need.add(f.env.Slots.Shard(in))
+			f.need.Add(f.env.Slots.Shard(in))
 		}
 		return
 	}
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
 		for i := range f.env.Slots.Shards() {
 			if call.includesShard(cmd, i) {
-				f.whole.add(i)
+				f.whole.Add(i)
 			}
 		}
 	}
@@ -150,6 +135,6 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 
 func (f *footprint) addKey(name []byte, db int) {
 	shard := f.env.ShardOf(name)
-	f.need.add(shard)
+	f.need.Add(shard)
 	f.keys = append(f.keys, keyRef{name, db, shard})
 }

@@ -16,25 +16,19 @@ import (
 // Runner executes calls inline, on the goroutine of one event loop. It is reusable but not safe for concurrent use.
 type Runner struct {
 	footprint
-	tx         Tx
-	locked     shardSet
-	heldShards []*shard.Handle // the result buffer of lockedShards
+	tx  Tx              // what the program sees
+	txn shard.InlineTxn // executes the program's steps
 
-	journaling bool
-	committed  bool               // The last call finished and will not be rolled back.
-	tooLarge   bool               // The last call was rolled back because it exceeded the reply limit.
-	journals   []keyspace.Journal // by shard
-	request    engine.Request
-	prefetcher keyspace.Prefetcher
-	recording  recording
+	committed bool // The last call finished and will not be rolled back.
+	tooLarge  bool // The last call was rolled back because it exceeded the reply limit.
+
+	request engine.Request // the running step
+	views   []shard.View   // the result buffer of lockedShards
 }
 
 // NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
-	return &Runner{
-		footprint: e.newFootprint(), locked: e.newShardSet(),
-		journals: make([]keyspace.Journal, len(e.Shards)),
-	}
+	return &Runner{footprint: e.newFootprint(), txn: shard.NewInlineTxn(e.Shards, e.Tracking)}
 }
 
 // maxScratchBytes is the largest buffer for step replies that is kept between calls.
@@ -51,18 +45,16 @@ func (r *Runner) RolledBack() bool { return !r.committed }
 // coordinator. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
 	r.committed = false
-	r.recording.begin()
 	if fastPath := r.env.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
-		r.dependOnWholeLog()
-		r.recording.applyTo(call.Out)
+		call.Out.After = max(call.Out.After, r.logEnd())
 		return true
 	}
 	r.collect(call)
-	if r.needsRemoteShard() || !r.lockShardsWithRetry() {
+	if r.needsRemoteShard() || !r.begin(mayWrite(call)) {
 		return false
 	}
-	defer r.unlockShards()
-	if r.journaling = mayWrite(call); r.mustWait(call.Now) {
+	defer r.txn.End()
+	if r.mustWait(call.Now) {
 		return false
 	}
 	start, errs := len(call.Out.Buf), call.Out.Errs
@@ -115,11 +107,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 			return
 		}
 		call.Out.EndLimit()
-		r.locked.each(func(i int) {
-			e := r.env.Shards[i].Engine
-			e.KS.Rollback(&r.journals[i])
-			r.recording.events = e.DrainEvents(r.recording.events[:0]) // Discard the events of the rolled-back changes.
-		})
+		r.txn.Rollback()
 		switch p := recover(); p.(type) {
 		case nil, escalate:
 			r.tooLarge = false
@@ -133,16 +121,14 @@ func (r *Runner) run(call *Call) (ok bool) {
 	r.env.programs[call.Cmd.ID](t)
 	checkLimit(call.Out)
 	call.Out.EndLimit()
-	if r.committed = true; r.journaling {
-		r.locked.each(func(i int) { r.env.Shards[i].Engine.KS.Commit(&r.journals[i]) })
-	}
-	r.record(call.Out)
+	r.committed = true
+	r.txn.Commit(call.Out)
 	if len(call.Queue) > 0 { // A client that waits for several keys is served from the one that became ready first.
 		for i := range r.keys {
-			r.env.Shards[r.keys[i].shard].Engine.ServeReadyAfterTxn(r.env.Liveness.Wall)
+			r.txn.ServeBlockedOn(r.keys[i].shard, r.env.Liveness.Wall)
 		}
 	}
-	r.locked.each(func(i int) { r.env.Shards[i].Engine.ServeReady() })
+	r.txn.ServeBlocked()
 	for _, f := range t.deferred {
 		f()
 	}
@@ -154,50 +140,15 @@ func (r *Runner) run(call *Call) (ok bool) {
 // keeps the shards busy, which makes other calls fall back too.
 const lockAttempts = 16
 
-func (r *Runner) lockShardsWithRetry() bool {
+// begin locks all needed shards and reports whether it succeeded.
+func (r *Runner) begin(writes bool) bool {
 	for range lockAttempts {
-		if r.tryLockShards() {
+		if r.txn.TryBegin(r.need, writes) {
 			return true
 		}
 		runtime.Gosched()
 	}
 	return false
-}
-
-// tryLockShards locks the mailboxes of all needed shards in index order, or of none.
-func (r *Runner) tryLockShards() bool {
-	clear(r.locked)
-	for w, set := range r.need {
-		for ; set != 0; set &= set - 1 {
-			i := w*64 + bits.TrailingZeros64(set)
-			if !r.env.Shards[i].Mailbox.TryLockSpin() {
-				r.unlockShards()
-				return false
-			}
-			r.locked.add(i)
-		}
-	}
-	return true
-}
-
-func (r *Runner) unlockShards() {
-	c := &r.recording
-	r.locked.each(func(i int) { // Flush all shards before another goroutine can lock any of them.
-		e := r.env.Shards[i].Engine
-		c.invalidations = e.DrainInvalidations(c.invalidations)
-		e.Flush()
-	})
-	if len(c.invalidations) > 0 {
-		r.env.Tracking.Invalidate(c.invalidations)
-		clear(c.invalidations)
-		c.invalidations = c.invalidations[:0]
-	}
-	for w, set := range r.locked {
-		for ; set != 0; set &= set - 1 {
-			r.env.Shards[w*64+bits.TrailingZeros64(set)].Mailbox.Unlock()
-		}
-	}
-	clear(r.locked)
 }
 
 // needsRemoteShard reports whether any needed shard is on another node.
@@ -215,15 +166,14 @@ func (r *Runner) needsRemoteShard() bool {
 // mustWait reports whether a saga has locked a key that the call needs, or one of its shards has just moved to another
 // node.
 func (r *Runner) mustWait(now int64) bool {
-	wait := false
-	r.locked.each(func(i int) { wait = wait || r.env.Shards[i].Engine.Closed() })
-	r.whole.each(func(i int) { wait = wait || r.env.Shards[i].Engine.AnyLocked() })
+	wait := r.txn.AnyClosed()
+	r.whole.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
 	}
 	for i := range r.keys {
 		k := &r.keys[i]
-		if r.env.Shards[k.shard].Engine.MustWait(k.db, k.name, now, !r.journaling) {
+		if r.txn.KeyBlocked(k.shard, k.db, k.name, now) {
 			return true
 		}
 	}
@@ -243,7 +193,9 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		}
 		s := &steps[i]
 		s.from = len(w.Buf)
-		r.recording.afterStep(r.step(t, s, w), w)
+		if !r.step(t, s, w) {
+			panic(escalate{})
+		}
 		s.to = len(w.Buf)
 		if w.Exceeded() && t.copiesData(steps, w) {
 			panic(escalate{}) // The coordinator exempts such a round from the limit.
@@ -263,83 +215,64 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 			continue
 		}
 		in := slot.Of(s.Args[s.Key])
-		if at := r.env.Slots.Shard(in); r.locked.has(at) {
-			r.prefetcher.Add(r.env.Shards[at].Engine.KS, t.DB, in, s.Args[s.Key])
-		}
+		r.txn.QueuePrefetch(r.env.Slots.Shard(in), t.DB, in, s.Args[s.Key])
 	}
-	r.prefetcher.Fetch()
+	r.txn.Prefetch()
 }
 
-// step runs one step and returns the engine that ran it.
-func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) *engine.Engine {
+// step runs one step. It returns false if the step cannot run inline.
+func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	at, in := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
 		in = slot.Of(s.Args[s.Key])
 		at = r.env.Slots.Shard(in)
 	}
-	e := r.engine(at)
-	if s.Each != nil {
-		r.stepEach(t, e, s, w)
-		return e
-	}
-	if s.Key > 0 && e.MustWait(t.DB, s.Args[s.Key], t.Now, !r.journaling) || s.Key == 0 && !r.whole.has(at) && e.AnyLocked() {
-		panic(escalate{})
+	if !r.txn.Holds(at) && !r.txn.TryAdd(at) { // A computed key can lead to a shard that is not locked yet.
+		return false
 	}
 	if s.Wait != nil {
-		var k keyspace.Key
-		e.KS.KeyInSlot(&k, t.DB, in, s.Args[s.Key])
-		e.Wait(&k, s.Wait)
-		return e
-	}
-	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s), MaxElements: r.env.Slices.MaxInline}
-	if r.journaling {
-		e.Step(&r.request, &r.journals[at])
-	} else {
-		e.Step(&r.request, nil)
-	}
-	if e.Abandoned() {
-		panic(escalate{})
-	}
-	return e
-}
-
-// stepEach runs a step on each of several keys.
-func (r *Runner) stepEach(t *Tx, e *engine.Engine, s *Step, w *reply.Writer) {
-	if e.MustWaitForAny(t.DB, s.Each, t.Now) {
-		panic(escalate{})
-	}
-	r.request = engine.Request{Cmd: s.Cmd, DB: t.DB, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s)}
-	e.StepEach(&r.request, s.Each, nil)
-}
-
-// engine returns the engine of a shard. A computed key can lead to a shard that this goroutine has not locked yet. It
-// then locks the shard if that is free, and escalates otherwise.
-func (r *Runner) engine(at int) *engine.Engine {
-	if !r.locked.has(at) {
-		if r.env.Shards[at].RemotePrimary() != 0 || !r.env.Shards[at].Mailbox.TryLockSpin() {
-			panic(escalate{})
+		if r.txn.KeyBlocked(at, t.DB, s.Args[s.Key], t.Now) {
+			return false
 		}
-		if r.locked.add(at); r.env.Shards[at].Engine.Closed() {
-			panic(escalate{})
-		}
+		r.txn.AddWaiter(at, t.DB, in, s.Args[s.Key], s.Wait)
+		return true
 	}
-	return r.env.Shards[at].Engine
+	r.request = engine.Request{
+		Cmd: s.Cmd, DB: t.DB, Slot: in, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
+	}
+	if s.Each != nil {
+		return r.txn.StepEach(at, &r.request, s.Each)
+	}
+	if s.Key == 0 && !r.whole.Has(at) && r.txn.ShardBlocked(at) {
+		return false
+	}
+	r.request.MaxElements = r.env.Slices.MaxInline
+	return r.txn.Step(at, &r.request)
 }
 
 // lockedShards implements executor.
-func (r *Runner) lockedShards(t *Tx) []*shard.Handle {
-	r.dependOnWholeLog()
-	r.heldShards = r.heldShards[:0]
+func (r *Runner) lockedShards(t *Tx) []shard.View {
+	r.txn.DependOn(r.logEnd())
+	r.views = r.views[:0]
 	for i, h := range r.env.Shards {
 		switch {
 		case !t.Call.includesShard(t.Cmd, i):
-		case !r.whole.has(i):
+		case !r.whole.Has(i):
 			return nil
 		default:
-			r.heldShards = append(r.heldShards, h)
+			r.views = append(r.views, h.View())
 		}
 	}
-	return r.heldShards
+	return r.views
+}
+
+// logEnd returns the position of the node's last log record, or 0 if there is no log. A call that reads shards without
+// running steps depends on that position, because nothing records which changes it has seen.
+func (r *Runner) logEnd() uint64 {
+	if r.env.Log == nil {
+		return 0
+	}
+	return r.env.Log.Last()
 }
 
 // runLocal implements executor.

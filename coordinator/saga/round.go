@@ -3,6 +3,7 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
@@ -17,7 +18,7 @@ type round struct {
 
 	// The keys that are known before the program runs, which the first round locks.
 	known []keyRef
-	whole shardSet // shards in which every key is needed
+	whole shard.Set // shards in which every key is needed
 }
 
 // stepLocation identifies the participant and shard that a step was sent to, and the index of its reply in that
@@ -94,7 +95,7 @@ func (c *Coordinator) linkKnownShards() {
 	for i := range c.known {
 		c.linkFor(c.known[i].shard)
 	}
-	c.whole.each(func(shard int) { c.linkFor(shard) })
+	c.whole.Each(func(shard int) { c.linkFor(shard) })
 	if c.handoff != nil {
 		c.linkFor(c.handoff.Shard)
 	}
@@ -178,7 +179,7 @@ func (c *Coordinator) stepFor(s *Step) engine.SagaStep {
 
 // lockKnown adds locks for the known keys that no step uses.
 func (c *Coordinator) lockKnown(o *engine.SagaRequest, i int) {
-	c.whole.each(func(shard int) {
+	c.whole.Each(func(shard int) {
 		if c.linkFor(shard) == i {
 			w := c.workOn(o, shard)
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{All: true}})

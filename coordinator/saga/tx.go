@@ -167,7 +167,7 @@ type executor interface {
 	mustNotBlock() bool
 	// lockedShards returns the shards that the command covers if this goroutine has locked all of them, and nil
 	// otherwise.
-	lockedShards(t *Tx) []*shard.Handle
+	lockedShards(t *Tx) []shard.View
 }
 
 // Tx is the context of one run of a program.
@@ -308,9 +308,9 @@ func (t *Tx) Shards() int { return t.env.Slots.Shards() }
 // IncludesShard reports whether the running all-shard command covers the given shard.
 func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, shard) }
 
-// LockedShards returns the shards that an all-shard command covers, if the program may read their engines directly. It
-// must not modify them. If the result is nil, the program must use steps.
-func (t *Tx) LockedShards() []*shard.Handle { return t.exec.lockedShards(t) }
+// LockedShards returns views of the shards that an all-shard command covers, if this goroutine has locked all of them.
+// If the result is nil, the program must use steps.
+func (t *Tx) LockedShards() []shard.View { return t.exec.lockedShards(t) }
 
 // Env returns the state that all sagas of the node share.
 func (t *Tx) Env() *Env { return t.env }

@@ -131,15 +131,15 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := dialAsMember(t, n, d, 2, 1)
-	for !h.Mailbox.TryLock() {
+	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
 	r.command(1, 0, n.request(9, "RPUSH", key(2, 1), "a"))
-	await(t, "a message in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 1 })
+	await(t, "a message in the shard's mailbox", func() bool { return h.QueueLen() == 1 })
 	h.Send(shard.Func(func(e *engine.Engine) { e.Close(); e.Open(9) }))
 	r.command(2, 0, n.request(9, "RPUSH", key(2, 1), "b"))
-	await(t, "messages in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 3 })
-	h.Mailbox.Unlock()
+	await(t, "messages in the shard's mailbox", func() bool { return h.QueueLen() == 3 })
+	h.Unlock()
 	for id := uint64(1); id <= 2; id++ {
 		if f := r.frame(); f.kind != kindRefused || f.id != id {
 			t.Errorf("kind %d, ID %d, %q", f.kind, f.id, f.content)
@@ -157,13 +157,13 @@ func TestFencingRefusesQueuedRequests(t *testing.T) {
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
 	r := dialAsMember(t, n, d, 2, 1)
-	for !h.Mailbox.TryLock() {
+	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
 	r.command(1, 0, n.request(5, "SET", key(2, 1), "a"))
-	await(t, "a message in the shard's mailbox", func() bool { return h.Mailbox.UserMessageCount() == 1 })
+	await(t, "a message in the shard's mailbox", func() bool { return h.QueueLen() == 1 })
 	n.fenced.Store(true)
-	h.Mailbox.Unlock()
+	h.Unlock()
 	if f := r.frame(); f.kind != kindRefused {
 		t.Errorf("kind %d, %q", f.kind, f.content)
 	}

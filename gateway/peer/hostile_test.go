@@ -126,7 +126,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 			t.Fatalf("%s: a panic", name)
 		}
 		for i, h := range n.node.Env.Shards {
-			if p := h.Mailbox.Panics(); p != 0 {
+			if p := h.Panics(); p != 0 {
 				t.Fatalf("%s: shard %d recovered from a panic", name, i)
 			}
 		}

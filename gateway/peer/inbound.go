@@ -231,7 +231,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	body := len(w.Buf)
 	c.run = r.ToEngine(w, c.now)
 	c.run.MaxElements = c.net.env.Slices.MaxInline
-	switch ok := h.Mailbox.Invoke(&c.run); {
+	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
 		w.EndLimit()
@@ -260,7 +260,7 @@ func (c *inboundConn) refuse(f *frame, index int, generation uint64) {
 // lockShard releases the mailbox lock that is currently held, and tries to lock h's mailbox.
 func (c *inboundConn) lockShard(h *shard.Handle) bool {
 	c.unlockShard()
-	if !h.Mailbox.TryLockSpin() {
+	if !h.TryLockSpin() {
 		return false
 	}
 	c.locked = h
@@ -269,7 +269,7 @@ func (c *inboundConn) lockShard(h *shard.Handle) bool {
 
 func (c *inboundConn) unlockShard() {
 	if c.locked != nil {
-		c.locked.Mailbox.Unlock()
+		c.locked.Unlock()
 		c.locked = nil
 	}
 }

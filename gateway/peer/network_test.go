@@ -46,18 +46,18 @@ func TestPeerRestarts(t *testing.T) {
 		}
 		// Keep the key's shard busy, so that the request stays queued.
 		h := nodes[1].node.Env.Shards[1]
-		for !h.Mailbox.TryLock() {
+		for !h.TryLock() {
 			time.Sleep(time.Millisecond)
 		}
 		n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "y"))
-		await(t, "the request to be queued", func() bool { return h.Mailbox.UserMessageCount() > 0 })
+		await(t, "the request to be queued", func() bool { return h.QueueLen() > 0 })
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); nodes[1].net.Stop(); nodes[1].driver.Close() }()
 		if o := a.next(); o.what != "unknown" {
 			t.Error(o)
 		}
 		<-stopped
-		h.Mailbox.Unlock()
+		h.Unlock()
 		await(t, "the connection to close", func() bool { return !n.net.Reachable(2) })
 		if o := n.do(2, "GET", key(1, 1)); o.what != "not sent" {
 			t.Error(o)

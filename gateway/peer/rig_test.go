@@ -239,10 +239,10 @@ func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 
 // isIdle reports whether a shard would run a request inline.
 func isIdle(h *shard.Handle) bool {
-	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryLock() {
+	if h.QueueLen() > 0 || !h.TryLock() {
 		return false
 	}
-	h.Mailbox.Unlock()
+	h.Unlock()
 	return true
 }
 

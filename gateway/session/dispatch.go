@@ -76,13 +76,13 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 		return
 	}
 	start, handoffsBefore := len(out.Buf), s.Server.admission.handoffs.started.Load()
-	switch ok := h.Mailbox.Invoke(req); {
+	switch ok := h.Execute(req); {
 	case !ok:
 		r.replaceWithError(out, start, reply.ErrInternal)
 	case req.Refused:
 		r.unlockShard()
 		s.inflight.reroute(keyCommand{info, s.DB, keySlot, args, client})
-	case req.Waits && h.Engine.Abandoned() && info.Flags&command.ReadOnly != 0:
+	case req.Waits && req.OverBudget && info.Flags&command.ReadOnly != 0:
 		r.unlockShard()
 		call := &s.w.call
 		*call = saga.Call{Cmd: env.Find(programs.LongRead), Args: args, DB: s.DB}
@@ -101,7 +101,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 // lockShard releases the mailbox lock that the session holds, if any, and tries to lock the mailbox of h.
 func (r *router) lockShard(h *shard.Handle) bool {
 	r.unlockShard()
-	if !h.Mailbox.TryLockSpin() {
+	if !h.TryLockSpin() {
 		return false
 	}
 	r.locked = h
@@ -112,7 +112,7 @@ func (r *router) lockShard(h *shard.Handle) bool {
 // before starting a saga.
 func (r *router) unlockShard() {
 	if r.locked != nil {
-		r.locked.Mailbox.Unlock()
+		r.locked.Unlock()
 		r.locked = nil
 	}
 }

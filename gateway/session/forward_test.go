@@ -86,12 +86,12 @@ func mixedPipeline(c *rawClient, seed, n int) {
 // the shard.
 func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))) {
 	h := tc.nodes[i].Node.Env.Shards[index]
-	for !h.Mailbox.TryLock() {
+	for !h.TryLock() {
 		runtime.Gosched()
 	}
-	defer h.Mailbox.Unlock()
+	defer h.Unlock()
 	f(func(n int) {
-		tc.await("requests to queue on the locked shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
+		tc.await("requests to queue on the locked shard", func() bool { return h.QueueLen() >= n })
 	})
 }
 

@@ -83,11 +83,11 @@ func (h *handoffs) takeReady() (due []func()) {
 
 // afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.
 func afterQueued(h *shard.Handle, f func()) {
-	if !h.Mailbox.TryLock() {
+	if !h.TryLock() {
 		h.Send(shard.Func(func(*engine.Engine) { f() }))
 		return
 	}
-	h.Mailbox.Unlock()
+	h.Unlock()
 	f()
 }
 

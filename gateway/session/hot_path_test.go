@@ -50,10 +50,10 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	}
 	t.Cleanup(node.Stop)
 	for _, shard := range node.Env.Shards { // wait for the shards to finish starting
-		for !shard.Mailbox.TryLock() {
+		for !shard.TryLock() {
 			runtime.Gosched()
 		}
-		shard.Mailbox.Unlock()
+		shard.Unlock()
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
 	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000}})

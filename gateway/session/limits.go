@@ -281,12 +281,7 @@ func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 // shard handles before any later command from the same caller.
 func (srv *Server) EachShard(f func(*engine.Engine)) {
 	for _, h := range srv.Env.Shards {
-		if h.Mailbox.TryLock() {
-			h.Mailbox.Invoke(shard.Func(f))
-			h.Mailbox.Unlock()
-		} else {
-			h.Send(shard.Func(f))
-		}
+		h.RunOrSend(f)
 	}
 }
 

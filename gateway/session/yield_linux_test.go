@@ -47,11 +47,11 @@ func TestMayYield(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tc.await("the shard's mailbox lock", h.Mailbox.TryLock)
+		tc.await("the shard's mailbox lock", h.TryLock)
 		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
 			t.Fatal(err)
 		}
-		tc.await("the loop to stop yielding", func() bool { return h.Mailbox.UserMessageCount() > 0 && !o.mayYield.Load() })
+		tc.await("the loop to stop yielding", func() bool { return h.QueueLen() > 0 && !o.mayYield.Load() })
 		if leaves {
 			// Reset the connection, because a half-closed client would still wait for its reply.
 			if err := c.SetLinger(0); err != nil {
@@ -59,10 +59,10 @@ func TestMayYield(t *testing.T) {
 			}
 			c.Close()
 			tc.await("the loop to yield after the client disconnected", o.mayYield.Load)
-			h.Mailbox.Unlock()
+			h.Unlock()
 			continue
 		}
-		h.Mailbox.Unlock()
+		h.Unlock()
 		tc.await("the loop to yield after the reply", o.mayYield.Load)
 		c.Close()
 	}

@@ -80,7 +80,7 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 	}
 	ran := make([]uint64, len(s.env.Shards))
 	for i, h := range s.env.Shards {
-		ran[i] = h.Engine.CommandCount.Load()
+		ran[i] = h.Stats().CommandCount.Load()
 	}
 	s.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
 	m := Sample{}

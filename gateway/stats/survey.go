@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -62,7 +61,7 @@ func (s *Surveyor) scan(env *saga.Env) {
 	d, total := env.Topology.Load(), int64(0)
 	for i, h := range env.Shards {
 		if d.IsLocal(i) {
-			local, total = append(local, h), total+h.Engine.Keys.Load()
+			local, total = append(local, h), total+h.Stats().Keys.Load()
 		}
 	}
 	for _, h := range local {
@@ -86,20 +85,19 @@ func (s *Surveyor) scan(env *saga.Env) {
 // surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the
 // shard is busy.
 func surveyBatch(h *shard.Handle, db int, pos uint64, found *surveyResult) (next uint64, seen int) {
-	if !h.Mailbox.TryLockSpin() {
+	if !h.TryLockSpin() {
 		time.Sleep(surveyPause)
 		return pos, 0
 	}
-	defer h.Mailbox.Unlock()
-	ks := h.Engine.KS
-	if h.Engine.Closed() || ks.Len(db) == 0 {
+	defer h.Unlock()
+	view := h.View()
+	if view.Closed() || view.KeyCount(db) == 0 {
 		return keyspace.ScanEnd, 0
 	}
-	next = ks.Scan(db, pos, surveyBatchKeys, func(r data.Ref) {
+	next = view.Scan(db, pos, surveyBatchKeys, func(k shard.KeyInfo) {
 		seen++
-		name, size := ks.Arena.Key(r), ks.MemBytes(r)+data.TableBytes
-		found.names.Add(name, size, ks.Arena.Expiry(r) != 0)
-		found.largest.Add(name, size)
+		found.names.Add(k.Name, k.Bytes, k.HasExpiry)
+		found.largest.Add(k.Name, k.Bytes)
 	})
 	if next == pos { // reached the end of the shard's slots
 		next = keyspace.ScanEnd

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
@@ -24,7 +23,8 @@ type Effects interface {
 type Engine struct {
 	KS *keyspace.Keyspace
 	Counts
-	Published
+	Stats Stats
+	memoryAccount
 	handlers []Handler
 	recording
 	cfg         *Config
@@ -44,14 +44,11 @@ type Engine struct {
 
 	assignment
 
-	// ExportPendingBytes is Progress.PendingBytes of the current export, or 0 if there is none. Any goroutine may read
-	// it.
-	ExportPendingBytes atomic.Int64
-	export             *export
-	imports            *importState
-	origin             dataOrigin
-	scans              []*SnapshotScan      // scans in progress, including that of the export
-	retired            []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
+	export  *export
+	imports *importState
+	origin  dataOrigin
+	scans   []*SnapshotScan      // scans in progress, including that of the export
+	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
 
 	counterState
 	keyCounts shardKeyCounts
@@ -66,19 +63,6 @@ type Counts struct {
 	// LockUpgradeWaits counts how often a saga had to wait for other sagas to release a shared key because the key had
 	// expired.
 	LockUpgradeWaits uint64
-}
-
-// Published holds statistics as of the last Tick. Any goroutine may read them.
-type Published struct {
-	// Resident is the size of the shard's records in memory, in bytes.
-	Resident atomic.Int64
-	// Keys is the number of keys in all databases of the shard.
-	Keys atomic.Int64
-	// ChangeCount mirrors Counts.Changes.
-	ChangeCount atomic.Uint64
-	// CommandCount mirrors Counts.Commands.
-	CommandCount atomic.Uint64
-	memoryAccount
 }
 
 // Options configures a new Engine.
@@ -159,6 +143,8 @@ type Request struct {
 	Done func()
 	// Waits receives the result of Handle when the request is sent to the shard's actor.
 	Waits bool
+	// OverBudget, if Waits is set, reports that the reason is MaxElements and not a lock.
+	OverBudget bool
 	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
 	// Refused reports that the request was not executed, because the shard is not on this node, its epoch differs from
@@ -272,7 +258,7 @@ func (e *Engine) notifyRecorders() {
 			w.CommandDone()
 		}
 		if e.export != nil {
-			e.ExportPendingBytes.Store(int64(e.export.pendingBytes()))
+			e.Stats.ExportPendingBytes.Store(int64(e.export.pendingBytes()))
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
 		x.done = true
 		chunk = e.appendState(x.newChunk(chunkEnd, 0))
 	}
-	e.ExportPendingBytes.Store(int64(x.pendingBytes()))
+	e.Stats.ExportPendingBytes.Store(int64(x.pendingBytes()))
 	return x.finishChunk(chunk), x.done
 }
 
@@ -105,7 +105,7 @@ func (e *Engine) EndExport(keep bool) {
 	if e.export != nil {
 		e.export.scan.End()
 		e.export = nil
-		e.ExportPendingBytes.Store(0)
+		e.Stats.ExportPendingBytes.Store(0)
 	}
 	if keep {
 		return

@@ -79,12 +79,6 @@ type memoryAccount struct {
 	limited         bool    // maxmemory is set
 	reportedBytes   int64   // the shard's contribution to Memory.shards
 	reportedTransit int64   // the shard's contribution to Memory.Transit
-	// Freeing reports whether the shard is counted in Memory.FreeingShards.
-	Freeing atomic.Bool
-	// Evictable is the number of keys that may be evicted, as of the last Tick.
-	Evictable atomic.Int64
-	// Utilization is data.Arena.Utilization in thousandths, as of the last Tick.
-	Utilization atomic.Int64
 }
 
 // transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data
@@ -100,28 +94,6 @@ func (e *Engine) transitBytes() (n int64) {
 		n += ks.Arena.Footprint()
 	}
 	return n
-}
-
-// publishStats updates the statistics that other goroutines may read.
-func (e *Engine) publishStats() {
-	e.Resident.Store(e.KS.Arena.ResidentFootprint())
-	e.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
-	keys := 0
-	for db := range keyspace.Databases {
-		keys += e.KS.Len(db)
-	}
-	e.Keys.Store(int64(keys))
-	e.ChangeCount.Store(e.Changes)
-	e.CommandCount.Store(e.Commands)
-	if e.cfg != nil {
-		e.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
-	}
-	if e.memory != nil {
-		e.reportMemory(1)
-		transit := e.transitBytes()
-		e.memory.Transit.Add(transit - e.reportedTransit)
-		e.reportedTransit = transit
-	}
 }
 
 // MemoryUsage returns the bytes of the shard that count toward maxmemory, and its resident size, which includes
@@ -140,8 +112,8 @@ func (e *Engine) reportMemory(minChange int64) {
 		e.reportedBytes = now
 		e.memory.shards.Add(change)
 	}
-	if freeing != e.Freeing.Load() {
-		if e.Freeing.Store(freeing); freeing {
+	if freeing != e.Stats.Freeing.Load() {
+		if e.Stats.Freeing.Store(freeing); freeing {
 			e.memory.FreeingShards.Add(1)
 		} else {
 			e.memory.FreeingShards.Add(-1)
@@ -175,7 +147,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 	if !e.KS.Evict(e.cfg.Policy, &k, c.Score) {
 		return false
 	}
-	e.Evictable.Add(-1)
+	e.Stats.Evictable.Add(-1)
 	if e.keyChanged(&k); e.feed != nil {
 		e.feed.AddRemoval(&k)
 	}

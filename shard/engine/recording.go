@@ -94,7 +94,7 @@ func (r *recording) DrainEvents(list Events) Events {
 	return list
 }
 
-// PublishEvents publishes keyspace events through Effects.
+// PublishEvents publishes keyspace events through Effects. It does not need the shard's mailbox lock.
 func (r *recording) PublishEvents(events Events) {
 	for _, n := range events {
 		r.effects.Notify(n.db, n.class, n.event, n.key)

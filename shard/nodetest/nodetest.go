@@ -56,13 +56,13 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 // lockShards locks the mailboxes of all shards until release is called.
 func (n *Node) lockShards() (release func()) {
 	for _, h := range n.Shards {
-		for !h.Mailbox.TryLock() {
+		for !h.TryLock() {
 			runtime.Gosched()
 		}
 	}
 	return func() {
 		for _, h := range n.Shards {
-			h.Mailbox.Unlock()
+			h.Unlock()
 		}
 	}
 }

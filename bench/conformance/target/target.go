@@ -17,10 +17,10 @@ import (
 type Options struct {
 	Args []string // extra command-line arguments, placed after "--port N"
 	Env  []string // extra "NAME=value" variables, added to the test's environment
-	// Shadow builds a second copy of each shard from its log records and compares the two after every command. A
-	// mismatch fails the command.
-	Shadow bool
-	Dir    string // working directory; defaults to a new temporary directory
+	// Invariants builds the server with the invariants tag. Among other checks, it then keeps a second copy of each
+	// shard from its log records and compares the two after every command. A violation fails the command.
+	Invariants bool
+	Dir        string // working directory; defaults to a new temporary directory
 }
 
 // Start builds cmd/troupe (once per test binary), runs it on a free loopback port, and returns once it responds to
@@ -28,8 +28,8 @@ type Options struct {
 func Start(t testing.TB, opt Options) *Server {
 	t.Helper()
 	build := Build
-	if opt.Shadow {
-		build = buildShadow
+	if opt.Invariants {
+		build = buildInvariants
 	}
 	bin, err := build()
 	if err != nil {
@@ -67,9 +67,11 @@ func Build() (string, error) { return buildPlain() }
 func BuildNext() (string, error) { return buildNext() }
 
 var (
-	buildNext   = sync.OnceValues(func() (string, error) { return build("troupe-next", "-tags", "nextversion") })
-	buildPlain  = sync.OnceValues(func() (string, error) { return build("troupe") })
-	buildShadow = sync.OnceValues(func() (string, error) { return build("troupe-shadow", "-tags", "shadow") })
+	buildNext       = sync.OnceValues(func() (string, error) { return build("troupe-next", "-tags", "nextversion") })
+	buildPlain      = sync.OnceValues(func() (string, error) { return build("troupe") })
+	buildInvariants = sync.OnceValues(func() (string, error) {
+		return build("troupe-invariants", "-tags", "invariants")
+	})
 )
 
 func build(name string, flags ...string) (string, error) {

@@ -200,9 +200,9 @@ func (c *collector) collectShards(s sink) {
 				moving++
 			}
 			shard := strconv.Itoa(i)
-			s.emit(gauge, "troupe_shard_keys", "Number of keys in the shard", float64(h.Engine.Keys.Load()), "shard", shard)
-			s.emit(gauge, "troupe_shard_memory_bytes", "Memory used by the shard", float64(h.Engine.Resident.Load()), "shard", shard)
-			s.emit(counter, "troupe_shard_commands_total", "Commands executed by the shard", float64(h.Engine.CommandCount.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_keys", "Number of keys in the shard", float64(h.Stats().Keys.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_memory_bytes", "Memory used by the shard", float64(h.Stats().Resident.Load()), "shard", shard)
+			s.emit(counter, "troupe_shard_commands_total", "Commands executed by the shard", float64(h.Stats().CommandCount.Load()), "shard", shard)
 		}
 	}
 	s.emit(gauge, "troupe_moves_running", "Shards currently moving from this node to another", moving)

@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/quicklist"
@@ -188,18 +187,12 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		return
 	}
 	for i, h := range srv.Env.Shards {
-		reload := shard.Func(func(e *engine.Engine) {
+		h.RunOrSend(func(e *engine.Engine) {
 			if err := dump.Reload(e, i, len(srv.Env.Shards), srv.Engine.Load()); err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)
 			}
 		})
-		if h.Mailbox.TryLockSpin() {
-			h.Mailbox.Invoke(reload)
-			h.Mailbox.Unlock()
-		} else {
-			h.Send(reload)
-		}
 	}
 }
 

@@ -4,12 +4,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 func TestDebugIsRefusedByDefault(t *testing.T) {
@@ -81,11 +81,8 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	c := servertest.Dial(t, g)
 	c.Expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
 	for _, h := range g.Node.Env.Shards {
-		for !h.Mailbox.TryLock() { // the shard is busy, possibly with the DEBUG message
-			runtime.Gosched()
-		}
-		off := h.Engine.KS.ActiveExpiryOff
-		h.Mailbox.Unlock()
+		var off bool
+		h.Call(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
 		if !off {
 			t.Errorf("active expiry is still enabled on shard %d", h.Index)
 		}

@@ -191,9 +191,9 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies)
 	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes)}
 	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
-		if d.IsLocal(i) && h.Mailbox.TryLockSpin() {
-			w.portStats.AddEngine(h.Engine)
-			h.Mailbox.Unlock()
+		if d.IsLocal(i) && h.TryLockSpin() {
+			h.View().AddStatsTo(&w.portStats)
+			h.Unlock()
 		} else {
 			w.shardsDown++
 		}
@@ -230,8 +230,8 @@ func infoProgram(t *saga.Tx) {
 	}
 	w.shardsDown = len(unavailable)
 	if shards := t.LockedShards(); shards != nil {
-		for _, h := range shards {
-			w.clusterStats.AddEngine(h.Engine)
+		for _, view := range shards {
+			view.AddStatsTo(&w.clusterStats)
 		}
 		w.nodeStats = w.clusterStats
 	} else {

@@ -15,8 +15,8 @@ func LocalFields(srv *session.Server) map[string]string {
 	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
 		if d.IsLocal(i) && lockShard(h) {
-			w.nodeStats.AddEngine(h.Engine)
-			h.Mailbox.Unlock()
+			h.View().AddStatsTo(&w.nodeStats)
+			h.Unlock()
 		}
 	}
 	w.clusterStats, w.portStats = w.nodeStats, w.nodeStats
@@ -35,7 +35,7 @@ const shardLockTimeout = 500 * time.Millisecond
 
 // lockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
 func lockShard(h *shard.Handle) bool {
-	for end := time.Now().Add(shardLockTimeout); !h.Mailbox.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
+	for end := time.Now().Add(shardLockTimeout); !h.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			return false
 		}

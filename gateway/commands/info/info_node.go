@@ -42,7 +42,7 @@ const lruClockMask = 1<<24 - 1
 func recoveredPanics(srv *session.Server) uint64 {
 	n := srv.Stats.Recovered.Load() + rejectedTraffic(srv).ControlPanic
 	for _, h := range srv.Env.Shards {
-		n += h.Mailbox.Panics()
+		n += h.Panics()
 	}
 	return n
 }

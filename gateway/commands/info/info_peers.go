@@ -72,16 +72,16 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 		}
 		locked := false
 		for try := 0; !locked && try < shardLockAttempts; try++ {
-			if locked = h.Mailbox.TryLockSpin(); !locked {
+			if locked = h.TryLockSpin(); !locked {
 				runtime.Gosched()
 			}
 		}
 		if !locked {
 			return f, 0, false
 		}
-		closed := h.Engine.Closed() // true if the shard has just moved
-		f.AddEngine(h.Engine)
-		if h.Mailbox.Unlock(); closed {
+		closed := h.View().Closed() // true if the shard has just moved
+		h.View().AddStatsTo(&f)
+		if h.Unlock(); closed {
 			return f, 0, false
 		}
 	}

@@ -133,7 +133,7 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	}
 	for i, h := range srv.Env.Shards {
 		if d.IsLocal(i) {
-			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
+			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(), Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
 		}
 	}
 	return n
@@ -198,7 +198,7 @@ func memoryVitals(srv *session.Server) stats.MemoryVitals {
 	}
 	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
-		if u := float64(h.Engine.Utilization.Load()) / 1000; d.IsLocal(i) && u > v.ShardUtilization {
+		if u := float64(h.Stats().Utilization.Load()) / 1000; d.IsLocal(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u
 		}
 	}

@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Stats holds the statistics that a shard publishes. Only the engine writes them, and any goroutine may read them. They
+// are as of the last Tick, unless a field says otherwise.
+type Stats struct {
+	Keys         atomic.Int64  // keys in all databases
+	Evictable    atomic.Int64  // keys that may be evicted
+	Resident     atomic.Int64  // size of the shard's records in memory, in bytes
+	Utilization  atomic.Int64  // data.Arena.Utilization, in thousandths
+	ChangeCount  atomic.Uint64 // Engine.Changes
+	CommandCount atomic.Uint64 // Engine.Commands
+
+	// ExportPendingBytes is Progress.PendingBytes of the current export as of the last command or chunk, or 0 if there
+	// is no export.
+	ExportPendingBytes atomic.Int64
+	// Freeing reports whether the shard is currently counted in Memory.FreeingShards.
+	Freeing atomic.Bool
+}
+
+// publishStats updates the statistics that other goroutines may read.
+func (e *Engine) publishStats() {
+	e.Stats.Resident.Store(e.KS.Arena.ResidentFootprint())
+	e.Stats.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
+	keys := 0
+	for db := range keyspace.Databases {
+		keys += e.KS.Len(db)
+	}
+	e.Stats.Keys.Store(int64(keys))
+	e.Stats.ChangeCount.Store(e.Changes)
+	e.Stats.CommandCount.Store(e.Commands)
+	if e.cfg != nil {
+		e.Stats.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
+	}
+	if e.memory != nil {
+		e.reportMemory(1)
+		transit := e.transitBytes()
+		e.memory.Transit.Add(transit - e.reportedTransit)
+		e.reportedTransit = transit
+	}
+}

@@ -1,0 +1,210 @@
+package shard
+
+import (
+	"math/bits"
+
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// InlineTxn runs a transaction across several shards of this node on the calling goroutine. The transaction is isolated
+// because it holds the mailbox locks of all its shards, so it takes no key locks. Its changes form one log record.
+//
+// A transaction consists of TryBegin, any number of steps, either Commit or Rollback, and End. The methods that take a
+// shard number require the transaction to hold that shard, unless they say otherwise. An InlineTxn can be reused, and
+// is not safe for concurrent use.
+type InlineTxn struct {
+	shards   []*Handle
+	tracking *engine.Tracking
+	held     Set
+	writes   bool               // the transaction may write, so its steps are journaled
+	journals []keyspace.Journal // by shard
+
+	after  uint64        // the log position that the reply depends on; see reply.Writer.After
+	events engine.Events // in order, to be published once the record is in the log
+
+	// These buffers are kept between transactions to avoid allocations.
+	invalidations []engine.Invalidation
+	logs          []*changelog.Shard
+	feeds         []*feed.Shard
+	prefetcher    keyspace.Prefetcher
+}
+
+// NewInlineTxn returns an InlineTxn for a node's shards. tracking is nil if no client can cache keys.
+func NewInlineTxn(shards []*Handle, tracking *engine.Tracking) InlineTxn {
+	return InlineTxn{
+		shards: shards, tracking: tracking, held: NewSet(len(shards)), journals: make([]keyspace.Journal, len(shards)),
+	}
+}
+
+// TryBegin locks either all of the given shards, in ascending order, or none, and reports whether it locked them. Only
+// a transaction that begins with writes set can roll back its changes.
+func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
+	t.writes, t.after, t.events = writes, 0, t.events[:0]
+	clear(t.held)
+	for w, word := range shards {
+		for ; word != 0; word &= word - 1 {
+			i := w*64 + bits.TrailingZeros64(word)
+			if !t.shards[i].TryLockSpin() {
+				t.End()
+				return false
+			}
+			t.held.Add(i)
+		}
+	}
+	return true
+}
+
+// Holds reports whether the transaction has locked a shard.
+func (t *InlineTxn) Holds(shard int) bool { return t.held.Has(shard) }
+
+// TryAdd extends the transaction to a shard that it does not hold yet. It returns false if the shard is busy or is not
+// served by this node, in which case the transaction must roll back.
+func (t *InlineTxn) TryAdd(shard int) bool {
+	h := t.shards[shard]
+	if h.RemotePrimary() != 0 || !h.TryLockSpin() {
+		return false
+	}
+	t.held.Add(shard)
+	return !h.engine.Closed()
+}
+
+func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lockedEngine() }
+
+// AnyClosed reports whether one of the transaction's shards is not served by this node, because it has just moved.
+func (t *InlineTxn) AnyClosed() (closed bool) {
+	t.held.Each(func(i int) { closed = closed || t.engine(i).Closed() })
+	return closed
+}
+
+// ShardBlocked reports whether a saga's lock prevents the transaction from using all keys of a shard.
+func (t *InlineTxn) ShardBlocked(shard int) bool { return t.engine(shard).AnyLocked() }
+
+// KeyBlocked reports whether a saga's lock prevents the transaction from using a key at time now.
+func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
+	return t.shards[shard].lockedEngine().MustWait(db, name, now, !t.writes)
+}
+
+// QueuePrefetch queues a key for the next Prefetch. It ignores a key on a shard that the transaction does not hold.
+func (t *InlineTxn) QueuePrefetch(shard, db int, slot uint16, name []byte) {
+	if t.held.Has(shard) {
+		t.prefetcher.Add(t.engine(shard).KS, db, slot, name)
+	}
+}
+
+// Prefetch starts loading the memory that lookups of the queued keys will read.
+func (t *InlineTxn) Prefetch() { t.prefetcher.Fetch() }
+
+// Step runs a command on a shard. It returns false, without any effect, if a saga has locked the command's key or the
+// command exceeds r.MaxElements. For a command without a key, the caller must have checked ShardBlocked.
+func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
+	e := t.engine(shard)
+	if r.Key > 0 && e.MustWait(r.DB, r.Args[r.Key], r.Now, !t.writes) {
+		return false
+	}
+	var journal *keyspace.Journal
+	if t.writes {
+		journal = &t.journals[shard]
+	}
+	if e.Step(r, journal); e.Abandoned() {
+		return false
+	}
+	t.collectEffects(e, r.Out)
+	return true
+}
+
+// StepEach runs a read-only command on each of several keys of a shard; see engine.Engine.StepEach. It returns false,
+// without any effect, if a saga has locked one of the keys.
+func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) (ran bool) {
+	e := t.engine(shard)
+	if e.MustWaitForAny(r.DB, names, r.Now) {
+		return false
+	}
+	e.StepEach(r, names, nil)
+	t.collectEffects(e, r.Out)
+	return true
+}
+
+// collectEffects takes over the log dependency and the events of a step that has replied to out.
+func (t *InlineTxn) collectEffects(e *engine.Engine, out *reply.Writer) {
+	if e.Changelog() != nil {
+		t.after = max(t.after, out.After)
+	}
+	t.events = e.DrainEvents(t.events)
+}
+
+// AddWaiter queues a blocked client on a key. The caller must have checked KeyBlocked.
+func (t *InlineTxn) AddWaiter(shard, db int, slot uint16, name []byte, w *engine.Waiter) {
+	e := t.engine(shard)
+	var k keyspace.Key
+	e.KS.KeyInSlot(&k, db, slot, name)
+	e.Wait(&k, w)
+}
+
+// DependOn makes the transaction's reply wait until the log is committed up to position.
+func (t *InlineTxn) DependOn(position uint64) { t.after = max(t.after, position) }
+
+// Commit makes the changes final, appends them to the log, makes the reply in out depend on them, and publishes their
+// keyspace events. The caller must then call ServeBlocked.
+func (t *InlineTxn) Commit(out *reply.Writer) {
+	t.logs, t.feeds = t.logs[:0], t.feeds[:0]
+	t.held.Each(func(i int) {
+		e := t.engine(i)
+		if t.writes {
+			e.KS.Commit(&t.journals[i])
+		}
+		if s := e.Feed(); s != nil {
+			t.feeds = append(t.feeds, s)
+		}
+		if s := e.Changelog(); s != nil {
+			t.logs = append(t.logs, s)
+		}
+	})
+	if len(t.logs) > 0 {
+		out.After = max(out.After, t.after, changelog.AppendCombined(t.logs))
+	}
+	if len(t.feeds) > 0 {
+		feed.FlushCombined(t.feeds)
+	}
+	if len(t.events) > 0 {
+		t.shards[0].engine.PublishEvents(t.events) // needs no lock, and all shards publish to the same place
+	}
+}
+
+// ServeBlocked serves the clients that are blocked on keys that the committed transaction has made ready.
+func (t *InlineTxn) ServeBlocked() { t.held.Each(func(i int) { t.engine(i).ServeReady() }) }
+
+// ServeBlockedOn is like ServeBlocked for one shard, so that the caller can choose which shards go first. It reads the
+// time from now, if that is not nil, because a key may have expired while the transaction ran.
+func (t *InlineTxn) ServeBlockedOn(shard int, now func() int64) {
+	t.engine(shard).ServeReadyAfterTxn(now)
+}
+
+// Rollback undoes the transaction's changes and discards their keyspace events.
+func (t *InlineTxn) Rollback() {
+	t.held.Each(func(i int) {
+		e := t.engine(i)
+		e.KS.Rollback(&t.journals[i])
+		t.events = e.DrainEvents(t.events[:0])
+	})
+}
+
+// End invalidates the changed keys in client-side caches and unlocks all shards.
+func (t *InlineTxn) End() {
+	t.held.Each(func(i int) { // Flush all shards before another goroutine can lock any of them.
+		e := t.engine(i)
+		t.invalidations = e.DrainInvalidations(t.invalidations)
+		e.Flush()
+	})
+	if len(t.invalidations) > 0 {
+		t.tracking.Invalidate(t.invalidations)
+		clear(t.invalidations)
+		t.invalidations = t.invalidations[:0]
+	}
+	t.held.Each(func(i int) { t.shards[i].Unlock() })
+	clear(t.held)
+}
