@@ -45,29 +45,29 @@ func (e *bootstrapElection) vote(id string, now time.Time) error {
 }
 
 // handleBootstrapVote responds to a vote request from a node that wants to bootstrap the cluster.
-func (c *Cluster) handleBootstrapVote(_ context.Context, from transport.From, _ []byte) ([]byte, error) {
-	if c.clusterID() != "" {
+func (d *discovery) handleBootstrapVote(_ context.Context, from transport.From, _ []byte) ([]byte, error) {
+	if d.net.clusterID() != "" {
 		return nil, errAlreadyVoted
 	}
-	return nil, c.election.vote(from.ID, time.Now())
+	return nil, d.election.vote(from.ID, time.Now())
 }
 
 // runBootstrapElection requests votes from all visible nodes, and reports whether all of them voted for this node in
 // time.
-func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
+func (d *discovery) runBootstrapElection(ctx context.Context) bool {
 	began := time.Now()
 	ctx, cancel := context.WithDeadline(ctx, began.Add(electionTimeout))
 	defer cancel()
-	if c.election.vote(c.id.ID, began) != nil {
+	if d.election.vote(d.self.id.ID, began) != nil {
 		return false
 	}
-	for _, m := range c.membership.Members() {
-		if m.Status != membership.Alive || m.ID == c.id.ID {
+	for _, m := range d.net.gossip.Members() {
+		if m.Status != membership.Alive || m.ID == d.self.id.ID {
 			continue
 		}
 		addr := net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort))
-		if _, err := c.transport.Request(ctx, addr, kindElect, nil); err != nil {
-			c.election.withdraw()
+		if _, err := d.net.transport.Request(ctx, addr, kindElect, nil); err != nil {
+			d.election.withdraw()
 			select { // Wait a random time, so that two candidates do not retry in lockstep.
 			case <-ctx.Done():
 			case <-time.After(rand.N(4 * pollInterval)):
@@ -75,12 +75,12 @@ func (c *Cluster) runBootstrapElection(ctx context.Context) bool {
 			return false
 		}
 	}
-	c.election.mu.Lock()
-	defer c.election.mu.Unlock()
+	d.election.mu.Lock()
+	defer d.election.mu.Unlock()
 	if time.Since(began) >= electionTimeout {
 		return false
 	}
-	c.election.won = true
+	d.election.won = true
 	return true
 }
 

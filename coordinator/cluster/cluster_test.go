@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -32,7 +34,7 @@ func TestLeaderDies(t *testing.T) {
 		defer n.mu.Unlock()
 		return n.suspected[number]
 	})
-	g.waitAll("words", func(n *node) bool { return n.log.contains("node down") })
+	g.waitAll("the failure to be logged", func(n *node) bool { return n.log.contains("node down") })
 }
 
 // TestHeartbeatsAreBatched verifies that the leader confirms its leadership once for all heartbeats that arrive
@@ -40,9 +42,9 @@ func TestLeaderDies(t *testing.T) {
 func TestHeartbeatsAreBatched(t *testing.T) {
 	t.Parallel()
 	n := newGroup(t).bootstrap()
-	l := &leader{c: n.Cluster, term: n.raft().Status().Term, confirmed: make(chan confirmation, 1)}
+	l := &leader{tasks: n.tasks, raft: n.raft, term: n.raft.status().Term, confirmed: make(chan confirmation, 1)}
 	for seq := range uint64(3) {
-		l.enqueue(pendingHeartbeat{id: n.id.ID, seq: seq})
+		l.enqueue(pendingHeartbeat{id: n.self.id.ID, seq: seq})
 	}
 	if l.confirming || l.batchDue == nil {
 		t.Fatal("the first heartbeat did not wait for the others")
@@ -51,6 +53,15 @@ func TestHeartbeatsAreBatched(t *testing.T) {
 	l.confirm()
 	if r := <-l.confirmed; r.err != nil || len(r.heartbeats) != 3 {
 		t.Errorf("%d of 3 heartbeats were confirmed together: %v", len(r.heartbeats), r.err)
+	}
+}
+
+// TestReportBeforeRaftStarts verifies that a node that is still looking for a cluster refuses a request for a report.
+func TestReportBeforeRaftStarts(t *testing.T) {
+	t.Parallel()
+	c := newCluster(&Options{}, &localNode{})
+	if _, err := c.reports.handleRequest(t.Context(), transport.From{}, nil); !errors.Is(err, errNoLeader) {
+		t.Errorf("got error %v, want %v", err, errNoLeader)
 	}
 }
 
@@ -86,7 +97,7 @@ func TestPartition(t *testing.T) {
 	g := startCluster(t, 4)
 	g.waitVoters(3)
 	cut := g.nodes[3]
-	if cut.raft().Status().Conf.IsVoter(cut.id.RaftID) {
+	if cut.raft.status().Conf.IsVoter(cut.self.id.RaftID) {
 		cut = g.nodes[2]
 	}
 	number := cut.Topology().Self

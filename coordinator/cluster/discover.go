@@ -20,21 +20,32 @@ const (
 	minJoinBackoff, maxJoinBackoff = 200 * time.Millisecond, 3 * time.Second
 )
 
-// discover finds other nodes, and reports whether this node should bootstrap the cluster. A node that is already a
+// discovery finds other nodes when this one starts, and decides which of them bootstraps the cluster if there is none.
+type discovery struct {
+	opts *Options
+	self *localNode
+	net  *network
+
+	progress func(what string) // reports what the node is waiting for
+	attempts *joinAttempts     // attempts to contact the other members after a restart
+	election bootstrapElection
+}
+
+// run finds other nodes, and reports whether this node should bootstrap the cluster. A node that is already a
 // member searches in the background instead, until the background context is done.
-func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err error) {
-	if c.clusterID() != "" {
-		c.rediscover(background)
-		if err := c.joinAttempts.awaitFirstRound(ctx); len(c.opts.Join) > 0 && allRefused(err) {
+func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err error) {
+	if d.net.clusterID() != "" {
+		d.rediscover(background)
+		if err := d.attempts.awaitFirstRound(ctx); len(d.opts.Join) > 0 && allRefused(err) {
 			if errors.Is(err, auth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)
 			}
-			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)", c.opts.Dir, oneLineError(err))
+			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)", d.opts.Dir, oneLineError(err))
 		}
 		return false, nil
 	}
-	if len(c.opts.Join) > 0 {
-		return c.discoverViaSeeds(ctx)
+	if len(d.opts.Join) > 0 {
+		return d.discoverViaSeeds(ctx)
 	}
 	type outcome struct {
 		bootstrap bool
@@ -42,7 +53,7 @@ func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err
 	}
 	ended := make(chan outcome, 1)
 	go func() { // Stop does not wait for this goroutine, because a join attempt cannot be interrupted.
-		_, bootstrap, err := c.membership.Discover(ctx)
+		_, bootstrap, err := d.net.gossip.Discover(ctx)
 		ended <- outcome{bootstrap, err}
 	}()
 	for {
@@ -55,14 +66,14 @@ func (c *Cluster) discover(ctx, background context.Context) (bootstrap bool, err
 		case <-ctx.Done():
 			return false, fmt.Errorf("discover local nodes: %w", ctx.Err())
 		case <-time.After(pollInterval):
-			c.reportProgress(c.discoveryProgress())
+			d.progress(d.scanProgress())
 		}
 	}
 }
 
-func (c *Cluster) discoveryProgress() string {
-	others, _ := c.aliveNodes()
-	others = slices.DeleteFunc(others, func(name string) bool { return name == c.opts.Name })
+func (d *discovery) scanProgress() string {
+	others, _ := d.net.aliveNodes()
+	others = slices.DeleteFunc(others, func(name string) bool { return name == d.opts.Name })
 	if len(others) == 0 {
 		return "looking for other nodes on this machine"
 	}
@@ -71,10 +82,10 @@ func (c *Cluster) discoveryProgress() string {
 
 // rediscover searches for the other members after a restart, until this node has rejoined. It tries their addresses in
 // the catalog, and also scans this machine, where their ports may have changed.
-func (c *Cluster) rediscover(ctx context.Context) {
-	c.joinAttempts = c.startJoinAttempts(ctx, slices.Concat(c.memberAddrs(), c.opts.Join))
-	if len(c.opts.Join) == 0 {
-		go func() { _, _, _ = c.membership.Discover(ctx) }() // Discover joins the nodes that it finds.
+func (d *discovery) rediscover(ctx context.Context) {
+	d.attempts = d.startJoinAttempts(ctx, slices.Concat(d.net.memberAddrs(), d.opts.Join))
+	if len(d.opts.Join) == 0 {
+		go func() { _, _, _ = d.net.gossip.Discover(ctx) }() // Discover joins the nodes that it finds.
 	}
 }
 
@@ -101,7 +112,7 @@ func (k *joinAttempts) awaitFirstRound(ctx context.Context) error {
 
 // startJoinAttempts tries in the background to join the nodes at addrs. Until ctx is done, it retries whenever this
 // node sees no cluster. Stop does not wait for it, because an attempt cannot be interrupted.
-func (c *Cluster) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
+func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *joinAttempts {
 	k := &joinAttempts{firstRoundDone: make(chan struct{})}
 	if len(addrs) == 0 {
 		close(k.firstRoundDone)
@@ -111,8 +122,8 @@ func (c *Cluster) startJoinAttempts(ctx context.Context, addrs []string) *joinAt
 		backoff, once := minJoinBackoff, sync.OnceFunc(func() { close(k.firstRoundDone) })
 		defer once()
 		for ctx.Err() == nil {
-			if names, hasCluster := c.aliveNodes(); len(names) < 2 || !hasCluster {
-				err := c.membership.Join(addrs)
+			if names, hasCluster := d.net.aliveNodes(); len(names) < 2 || !hasCluster {
+				err := d.net.gossip.Join(addrs)
 				k.mu.Lock()
 				k.lastErr = err
 				k.mu.Unlock()
@@ -136,27 +147,27 @@ func (k *joinAttempts) err() error {
 
 // discoverViaSeeds contacts the --join addresses until one of the nodes knows a cluster, or until enough nodes are
 // present and this one is elected to bootstrap.
-func (c *Cluster) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
+func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	attempts := c.startJoinAttempts(ctx, c.opts.Join)
+	attempts := d.startJoinAttempts(ctx, d.opts.Join)
 	for {
-		alive, hasCluster := c.aliveNodes()
+		alive, hasCluster := d.net.aliveNodes()
 		switch joinErr := attempts.err(); {
 		case hasCluster:
 			return false, nil
-		case c.opts.Expect > 0 && len(alive) >= c.opts.Expect && c.bootstrapCandidate() == c.opts.Name:
-			if c.runBootstrapElection(ctx) {
+		case d.opts.Expect > 0 && len(alive) >= d.opts.Expect && d.bootstrapCandidate() == d.opts.Name:
+			if d.runBootstrapElection(ctx) {
 				return true, nil
 			}
 		case len(alive) < 2 && allRefused(joinErr):
 			return false, fmt.Errorf("every node in --join refused this node: %w", oneLineError(joinErr))
 		default:
-			c.reportProgress(c.seedProgress(alive, joinErr))
+			d.progress(d.seedProgress(alive, joinErr))
 		}
 		select {
 		case <-ctx.Done():
-			return false, fmt.Errorf("join %s: %w", strings.Join(c.opts.Join, ", "), ctx.Err())
+			return false, fmt.Errorf("join %s: %w", strings.Join(d.opts.Join, ", "), ctx.Err())
 		case <-time.After(pollInterval):
 		}
 	}
@@ -206,49 +217,30 @@ func oneLineError(err error) error {
 }
 
 // seedProgress describes what discoverViaSeeds is waiting for.
-func (c *Cluster) seedProgress(alive []string, joinErr error) string {
+func (d *discovery) seedProgress(alive []string, joinErr error) string {
 	switch count := len(alive); {
 	case count < 2 && joinErr != nil:
 		return "no node to join yet: " + oneLineError(joinErr).Error()
 	case count < 2:
-		return "calling " + strings.Join(c.opts.Join, ", ")
-	case c.opts.Expect == 0:
+		return "calling " + strings.Join(d.opts.Join, ", ")
+	case d.opts.Expect == 0:
 		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect %d to create one",
 			count, strings.Join(alive, ", "), count)
-	case count < c.opts.Expect:
-		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, c.opts.Expect, strings.Join(alive, ", "))
+	case count < d.opts.Expect:
+		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, d.opts.Expect, strings.Join(alive, ", "))
 	}
-	if first := c.bootstrapCandidate(); first != "" {
+	if first := d.bootstrapCandidate(); first != "" {
 		return "waiting for " + first + " to bootstrap the cluster"
 	}
 	return "found only witnesses (" + strings.Join(alive, ", ") + "): start a data node"
 }
 
 // bootstrapCandidate returns the name of the live node that should bootstrap the cluster, or "" if all are witnesses.
-func (c *Cluster) bootstrapCandidate() string {
-	for _, m := range c.membership.Members() { // sorted by name
+func (d *discovery) bootstrapCandidate() string {
+	for _, m := range d.net.gossip.Members() { // sorted by name
 		if m.Status == membership.Alive && !m.Witness {
 			return m.Name
 		}
 	}
 	return ""
-}
-
-// aliveNodes returns the sorted names of the live nodes, including this one, and whether any of them belongs to a
-// cluster.
-func (c *Cluster) aliveNodes() (names []string, hasCluster bool) {
-	for _, m := range c.membership.Members() {
-		if m.Status == membership.Alive {
-			names = append(names, m.Name)
-			hasCluster = hasCluster || m.ClusterID != ""
-		}
-	}
-	slices.Sort(names)
-	return names, hasCluster
-}
-
-func (c *Cluster) reportProgress(message string) {
-	if c.opts.Progress != nil && message != "" {
-		c.opts.Progress(PendingNode{c}, message)
-	}
 }

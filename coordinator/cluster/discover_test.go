@@ -259,7 +259,7 @@ func TestDuplicateName(t *testing.T) {
 			if err := second.boot(testContext(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {
 				t.Fatalf("second node with the same name: %v", err)
 			}
-			if !n.serves() || n.Topology().LocalMember().Incarnation != n.incarnation {
+			if !n.serves() || n.Topology().LocalMember().Incarnation != n.self.incarnation {
 				t.Error("the first node was replaced")
 			}
 		}

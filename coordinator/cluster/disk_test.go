@@ -151,7 +151,7 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 	if disk := n.o.Disk.(*fakeDisk); disk.aside != 1 {
 		t.Errorf("the data was moved aside %d times, want 1", disk.aside)
 	}
-	if !g.nodes[3].log.contains("folder=aside-1") {
+	if !g.nodes[3].log.contains("dir=aside-1") {
 		t.Error("the new location was not logged")
 	}
 }
@@ -284,7 +284,7 @@ func TestLogMissing(t *testing.T) {
 		n.stop()
 	}
 	voter := 0
-	if !old[0].store.raftStatus().Conf.IsVoter(old[0].id.RaftID) {
+	if !old[0].store.raftStatus().Conf.IsVoter(old[0].self.id.RaftID) {
 		voter = 1
 	}
 	lost, other := old[1-voter].o, old[voter].o
@@ -297,7 +297,7 @@ func TestLogMissing(t *testing.T) {
 	go func() { started <- n.boot(testContext(t)) }()
 	g.wait("a message about the missing log", func() bool { return n.log.contains("no catalog log") })
 	g.start(other)
-	if err := g.nodes[0].membership.Join([]string{gossip(lost)}); err != nil {
+	if err := g.nodes[0].net.gossip.Join([]string{gossip(lost)}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-started; err != nil {

@@ -3,13 +3,18 @@
 // or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of topology
 // snapshots, delivered through Hooks.
 //
-// The decisions are made by the pure state machines in packages catalog and consensus. This package provides the
-// goroutines that drive them:
+// The decisions are made by the pure state machines in packages catalog and consensus. Cluster drives them through
+// these components:
 //
+//   - store holds the catalog state, and raftGroup runs the Raft instance that updates it.
+//   - network owns the control port and gossip.
+//   - discovery finds other nodes, and joiner bootstraps or joins a cluster with the shards in localData.
+//   - heartbeatSender sends heartbeats to the leader, whose acknowledgements renew the lease in leaseHolder.
+//   - leader responds to heartbeats and runs the lease manager and the controller while this node is the leader.
+//   - reports holds what the members' heartbeats say about them.
+//   - proposer submits entries to the catalog.
+//   - recoverer lets a cluster continue after it has permanently lost quorum.
 //   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.
-//   - heartbeatLoop sends heartbeats to the leader, whose acknowledgements renew the lease.
-//   - leaderLoop responds to heartbeats and runs the lease manager and the controller while this node is the leader.
-//   - recordKeyCounts saves the number of keys that would be lost with the process.
 //
 // Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then
 // discovers other nodes and either bootstraps a cluster or asks to join one, listing the shards that are on its disk.

@@ -19,14 +19,14 @@ var ErrNoMemberRemains = errors.New("no other data node remains")
 func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	c.done.Go(func() {
+	c.tasks.start(func() {
 		for ctx.Err() == nil && !c.IsLastMember() {
 			time.Sleep(fastPollInterval)
 		}
 		cancel(ErrNoMemberRemains)
 	})
 	m, ok := c.store.selfMember()
-	if !ok || m.Incarnation != c.incarnation {
+	if !ok || m.Incarnation != c.self.incarnation {
 		return errIncarnationEnded
 	}
 	r, err := c.Propose(ctx, catalog.NewGracefulRestart(&m, false, time.Now().UnixMilli()))
@@ -34,11 +34,11 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 		return err
 	}
 	// Wait for the entry to be applied locally, so that shards promoted before it are handed off too.
-	for c.neededForQuorum() || c.store.topology().Epoch < r.Epoch {
+	for c.raft.neededForQuorum() || c.store.topology().Epoch < r.Epoch {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-c.ctx.Done():
+		case <-c.tasks.ctx.Done():
 			return errStopped
 		case <-time.After(fastPollInterval):
 		}
@@ -49,21 +49,9 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 // IsLastMember reports whether no other live member accepts shards.
 func (c *Cluster) IsLastMember() bool {
 	return !slices.ContainsFunc(c.store.topology().Members, func(m topology.Member) bool {
-		return m.ID != c.id.ID && m.AcceptsShards() && c.nodes.alive(m.ID)
+		return m.ID != c.self.id.ID && m.AcceptsShards() && c.net.nodes.alive(m.ID)
 	})
 }
 
-// neededForQuorum reports whether the catalog would stall if this node stopped now.
-func (c *Cluster) neededForQuorum() bool {
-	st := c.raft().Status()
-	others := 0
-	for _, id := range st.Conf.Voters {
-		if id != c.id.RaftID {
-			others++
-		}
-	}
-	return st.IsLeader || others <= len(st.Conf.Voters)/2 || c.leaderAddr() == ""
-}
-
 // AnnounceShutdown announces through gossip that this node is stopping. The node remains a member.
-func (c *Cluster) AnnounceShutdown() error { return c.membership.Leave() }
+func (c *Cluster) AnnounceShutdown() error { return c.net.gossip.Leave() }

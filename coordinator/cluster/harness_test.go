@@ -232,7 +232,7 @@ func (g *group) add(n *node) {
 
 // stop stops the node as if it had crashed. It may be called more than once.
 func (n *node) stop() {
-	if n.ctx.Err() == nil {
+	if n.tasks.ctx.Err() == nil {
 		n.Stop()
 	}
 }
@@ -290,9 +290,9 @@ func (g *group) wait(what string, ok func() bool) {
 	for end := time.Now().Add(deadline); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			for _, n := range g.nodes {
-				if n.ctx.Err() == nil {
+				if n.tasks.ctx.Err() == nil {
 					d := n.Topology()
-					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v", n.o.Name, n.raft().Status(), d.Leader, d.Voters, d.Members)
+					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v", n.o.Name, n.raft.status(), d.Leader, d.Voters, d.Members)
 				}
 				g.t.Logf("%s\n%s", n.o.Name, n.log.text.String())
 			}
@@ -305,10 +305,10 @@ func (g *group) wait(what string, ok func() bool) {
 func (g *group) partition(one *node, off bool) {
 	for _, n := range g.nodes {
 		for _, ends := range [][2]*node{{n, one}, {one, n}} {
-			if addr := ends[1].transport.Addr(); n != one && off {
-				ends[0].transport.MarkDown(addr)
+			if addr := ends[1].net.transport.Addr(); n != one && off {
+				ends[0].net.transport.MarkDown(addr)
 			} else if n != one {
-				ends[0].transport.MarkUp(addr)
+				ends[0].net.transport.MarkUp(addr)
 			}
 		}
 	}
@@ -316,7 +316,7 @@ func (g *group) partition(one *node, off bool) {
 
 func (g *group) up() (up []*node) {
 	for _, n := range g.nodes {
-		if n.ctx.Err() == nil {
+		if n.tasks.ctx.Err() == nil {
 			up = append(up, n)
 		}
 	}
@@ -345,7 +345,7 @@ func (g *group) leader() (leader *node) {
 	g.t.Helper()
 	g.wait("a leader", func() bool {
 		for _, n := range g.up() {
-			if st := n.raft().Status(); st.IsLeader && st.Settled {
+			if st := n.raft.status(); st.IsLeader && st.Settled {
 				leader = n
 			}
 		}

@@ -19,17 +19,17 @@ const (
 )
 
 // recordKeyCounts periodically saves the key counts of this node's shards, until the node stops.
-func (c *Cluster) recordKeyCounts() {
+func (ld *localData) recordKeyCounts() {
 	ticker := time.NewTicker(keyCountInterval)
 	defer ticker.Stop()
 	var recorded []catalog.KeyCount
 	for {
 		select {
-		case <-c.ctx.Done():
+		case <-ld.tasks.ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		hooks := c.hooks.Load()
+		hooks := ld.self.hooks.Load()
 		if hooks == nil {
 			continue
 		}
@@ -39,8 +39,8 @@ func (c *Cluster) recordKeyCounts() {
 		}
 		if recorded == nil || !slices.Equal(keys, recorded) {
 			recorded = keys
-			if err := c.nodeDir.writeKeys(keys); err != nil {
-				c.opts.Logger.Warn("cannot save key counts", "error", err)
+			if err := ld.self.dir.writeKeys(keys); err != nil {
+				ld.opts.Logger.Warn("cannot save key counts", "error", err)
 			}
 		}
 	}

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
 )
@@ -27,7 +29,20 @@ type pendingHeartbeat struct {
 
 // leader performs the duties of the catalog's leader while this node has that role.
 type leader struct {
-	c          *Cluster
+	opts     *Options
+	self     *localNode
+	tasks    *taskGroup
+	store    *store
+	net      *network
+	raft     *raftGroup
+	lease    *leaseHolder
+	reports  *reports
+	proposer *proposer
+
+	inbox              chan pendingHeartbeat // heartbeats that request a lease
+	rebalanceRequested atomic.Bool           // an immediate rebalance has been requested
+
+	// The remaining fields belong to the goroutine that calls run.
 	term       uint64 // 0 if this node is not the leader
 	leases     catalog.LeaseManager
 	controller *catalog.Controller
@@ -47,18 +62,17 @@ type confirmation struct {
 	err        error
 }
 
-// leaderLoop runs the leader's duties until the node stops.
-func (c *Cluster) leaderLoop() {
-	l := &leader{c: c, confirmed: make(chan confirmation, 1)}
+// run performs the leader's duties until the node stops.
+func (l *leader) run() {
 	ticker := time.NewTicker(leaderTickInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-c.ctx.Done():
+		case <-l.tasks.ctx.Done():
 			return
 		case <-ticker.C:
 			l.tick()
-		case b := <-c.heartbeats:
+		case b := <-l.inbox:
 			l.enqueue(b)
 		case <-l.batchDue:
 			l.batchDue = nil
@@ -100,12 +114,12 @@ func (l *leader) confirm() {
 	}
 	heartbeats, term := l.pending, l.term
 	l.pending, l.confirming = nil, true
-	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, confirmTimeout)
+	l.tasks.start(func() {
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, confirmTimeout)
 		defer cancel()
 		err := errNoLeader
 		if l.leads(term) {
-			if err = l.c.raft().ReadIndex(ctx); err == nil && !l.leads(term) {
+			if err = l.raft.runner().ReadIndex(ctx); err == nil && !l.leads(term) {
 				err = errNoLeader
 			}
 		}
@@ -114,16 +128,8 @@ func (l *leader) confirm() {
 }
 
 func (l *leader) leads(term uint64) bool {
-	st := l.status()
+	st := l.raft.status()
 	return st.IsLeader && st.Settled && st.Term == term
-}
-
-// status returns the Raft status, or the zero value if Raft has not been started.
-func (l *leader) status() (st consensus.Status) {
-	if r := l.c.raft(); r != nil {
-		st = r.Status()
-	}
-	return st
 }
 
 func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
@@ -132,30 +138,30 @@ func (l *leader) acknowledge(heartbeats []pendingHeartbeat) {
 	}
 	responses := make([]catalog.HeartbeatResponse, len(heartbeats))
 	var epoch uint64
-	l.c.store.read(func(s *catalog.State) {
+	l.store.read(func(s *catalog.State) {
 		epoch = s.Epoch()
 		for i, b := range heartbeats {
-			if !l.c.withholdsLease(s, b) {
-				responses[i] = l.leases.Heartbeat(s, b.id, b.incarnation, l.c.now())
+			if !l.reports.withholdsLease(s, b) {
+				responses[i] = l.leases.Heartbeat(s, b.id, b.incarnation, leaseNow())
 			}
 		}
 	})
 	for i, b := range heartbeats {
 		if responses[i] != catalog.NoResponse {
-			l.c.respondToHeartbeat(b, responses[i], epoch)
+			l.respond(b, responses[i], epoch)
 		}
 	}
 }
 
 // tick tracks changes of leadership, and runs the lease manager and the controller.
 func (l *leader) tick() {
-	st := l.status()
+	st := l.raft.status()
 	if !st.IsLeader || !st.Settled {
 		if l.term != 0 {
 			l.term, l.controller, l.pending = 0, nil, nil
 			l.leases.StepDown()
 		}
-		l.c.rebalanceRequested.Store(false)
+		l.rebalanceRequested.Store(false)
 		return
 	}
 	if st.Term != l.term {
@@ -164,14 +170,14 @@ func (l *leader) tick() {
 	l.resignIfStalled(&st)
 	var entries []*catalog.Entry
 	var actions []catalog.Action
-	l.c.store.read(func(s *catalog.State) {
-		l.c.reports.Lock()
-		defer l.c.reports.Unlock()
-		entries = l.leases.Tick(s, &l.c.reports.loads, l.c.now(), time.Now().UnixMilli())
-		if l.c.rebalanceRequested.Swap(false) {
-			l.controller.Rebalance(l.c.now())
-		}
-		actions = l.controller.Decide(s, l.c.leaderView(&st))
+	l.store.read(func(s *catalog.State) {
+		l.reports.withView(&st, func(v catalog.View) {
+			entries = l.leases.Tick(s, v.Loads, v.Now, v.At)
+			if l.rebalanceRequested.Swap(false) {
+				l.controller.Rebalance(v.Now)
+			}
+			actions = l.controller.Decide(s, v)
+		})
 	})
 	for _, e := range entries {
 		l.propose(e)
@@ -183,42 +189,39 @@ func (l *leader) tick() {
 
 // beginTerm resets the leader's state for a new term.
 func (l *leader) beginTerm(term uint64) {
-	l.c.opts.Logger.Info("became catalog leader", "term", term)
-	l.term, l.controller, l.pending = term, catalog.NewController(l.c.now()), nil
-	l.c.store.read(func(s *catalog.State) {
-		l.leases.BecomeLeader(s, term, l.c.now())
-		l.c.reports.Lock()
-		defer l.c.reports.Unlock()
-		clear(l.c.reports.heartbeats) // They are from an earlier term.
-		clear(l.c.reports.isolated)
+	l.opts.Logger.Info("became catalog leader", "term", term)
+	l.term, l.controller, l.pending = term, catalog.NewController(leaseNow()), nil
+	l.store.read(func(s *catalog.State) {
+		l.leases.BecomeLeader(s, term, leaseNow())
+		l.reports.beginTerm()
 	})
 }
 
 func (l *leader) propose(e *catalog.Entry) {
-	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
+	l.tasks.start(func() {
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
 		defer cancel()
-		if r, err := l.c.proposeLocally(ctx, e); err != nil {
-			l.c.opts.Logger.Debug("leader proposal failed", "error", err)
+		if r, err := l.proposer.proposeLocally(ctx, e); err != nil {
+			l.opts.Logger.Debug("leader proposal failed", "error", err)
 		} else if err := r.Err(); err != nil {
-			l.c.opts.Logger.Debug("leader proposal refused", "error", err)
+			l.opts.Logger.Debug("leader proposal refused", "error", err)
 		}
 	})
 }
 
 func (l *leader) execute(a catalog.Action) {
-	l.c.opts.Logger.Info("controller action", "action", a.String())
+	l.opts.Logger.Info("controller action", "action", a.String())
 	switch a := a.(type) {
 	case catalog.Propose:
 		l.propose(a.Entry)
 	case catalog.ConfChange:
 		l.changeConf(a)
 	case catalog.Transfer:
-		l.c.done.Go(func() {
-			ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
+		l.tasks.start(func() {
+			ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
 			defer cancel()
-			if err := l.c.raft().TransferLeader(ctx, a.RaftID); err != nil {
-				l.c.opts.Logger.Debug("leadership transfer failed", "error", err)
+			if err := l.raft.runner().TransferLeader(ctx, a.RaftID); err != nil {
+				l.opts.Logger.Debug("leadership transfer failed", "error", err)
 			}
 		})
 	}
@@ -226,7 +229,7 @@ func (l *leader) execute(a catalog.Action) {
 
 // changeConf changes the voters or learners of the catalog's Raft group.
 func (l *leader) changeConf(a catalog.ConfChange) {
-	st := l.c.raft().Status()
+	st := l.raft.status()
 	kind := consensus.Remove
 	switch {
 	case a.Kind == catalog.AddVoter:
@@ -236,26 +239,13 @@ func (l *leader) changeConf(a catalog.ConfChange) {
 	case a.Kind == catalog.AddLearner:
 		kind = consensus.AddLearner
 	}
-	l.c.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
+	l.tasks.start(func() {
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
 		defer cancel()
-		if err := l.c.raft().ChangeConf(ctx, consensus.Change{Kind: kind, ID: a.RaftID}); err != nil {
-			l.c.opts.Logger.Debug("raft configuration change failed", "change", a.String(), "error", err)
+		if err := l.raft.runner().ChangeConf(ctx, consensus.Change{Kind: kind, ID: a.RaftID}); err != nil {
+			l.opts.Logger.Debug("raft configuration change failed", "change", a.String(), "error", err)
 		}
 	})
-}
-
-// leaderView returns the controller's inputs. The caller must hold the lock on c.reports.
-func (c *Cluster) leaderView(st *consensus.Status) catalog.View {
-	return catalog.View{
-		Now: c.now(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &c.reports.loads,
-		Alive: func(id string) bool { return id == c.id.ID || c.nodes.alive(id) },
-		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
-			s, ok := c.reports.heartbeats[m.ID]
-			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
-			return catalog.HeartbeatInfo{Age: c.now() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
-		},
-	}
 }
 
 func raftView(st *consensus.Status) catalog.Raft {
@@ -267,4 +257,44 @@ func raftView(st *consensus.Status) catalog.Raft {
 		}
 	}
 	return r
+}
+
+// handleHeartbeat receives a heartbeat from another node.
+func (l *leader) handleHeartbeat(from transport.From, payload []byte) {
+	h, err := parseHeartbeat(payload)
+	if err != nil {
+		l.opts.Logger.Warn("invalid heartbeat", "from", from.Address, "error", err)
+		return
+	}
+	l.acceptHeartbeat(from, h)
+}
+
+func (l *leader) acceptHeartbeat(from transport.From, h heartbeat) {
+	l.store.read(func(s *catalog.State) { l.reports.record(s, from, &h) })
+	if h.seq == reportOnlySeq {
+		return
+	}
+	select {
+	case l.inbox <- pendingHeartbeat{from.ID, from.Address, from.Incarnation, h.seq}:
+	default: // Drop it. The sender will send another soon.
+	}
+}
+
+// respond sends the response to a heartbeat, along with the current catalog epoch.
+func (l *leader) respond(b pendingHeartbeat, response catalog.HeartbeatResponse, epoch uint64) {
+	a := heartbeatAck{b.seq, response, epoch}
+	if b.id == l.self.id.ID && b.incarnation == l.self.incarnation {
+		l.lease.applyAck(a)
+		return
+	}
+	l.net.transport.Send(b.addr, kindHeartbeatAck, a.encode())
+}
+
+// handleRebalance receives a request to balance the shards immediately.
+func (l *leader) handleRebalance(context.Context, transport.From, []byte) ([]byte, error) {
+	if !l.raft.status().IsLeader {
+		return nil, errNoLeader
+	}
+	l.rebalanceRequested.Store(true)
+	return nil, nil
 }

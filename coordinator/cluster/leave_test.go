@@ -31,7 +31,7 @@ func (g *group) autoCommitMoves() {
 				select {
 				case <-done:
 					return
-				case <-n.ctx.Done():
+				case <-n.tasks.ctx.Done():
 					return
 				case <-time.After(20 * time.Millisecond):
 				}
@@ -63,7 +63,7 @@ func TestLeave(t *testing.T) {
 			}
 		}
 		g.wait("goodbye", func() bool {
-			m, ok := n.nodes.lookup(g.nodes[0].id.ID)
+			m, ok := n.net.nodes.lookup(g.nodes[0].self.id.ID)
 			return ok && m.Status == membership.Left
 		})
 	}
@@ -138,7 +138,7 @@ func TestRemove(t *testing.T) {
 	if err := by.Remove(testContext(t), 1); !errors.Is(err, catalog.NotDown) {
 		t.Fatalf("removing a member that is up: %v", err)
 	}
-	was := g.nodes[0].id
+	was := g.nodes[0].self.id
 	g.nodes[0].stop()
 	g.wait("down", func() bool { return by.Topology().Member(1).State == topology.Down })
 	g.wait("the node to be removed", func() bool { // The other members may briefly appear down during an election.
@@ -175,9 +175,9 @@ func TestRemovedNodeRejoins(t *testing.T) {
 			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
-	g.wait("the partitioned node to lose its leader", func() bool { return cut.raft().Status().Leader == 0 })
+	g.wait("the partitioned node to lose its leader", func() bool { return cut.raft.status().Leader == 0 })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
-	g.wait("the node to leave the raft group", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.id.RaftID) })
+	g.wait("the node to leave the raft group", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.self.id.RaftID) })
 	g.partition(cut, false)
 	g.oneCluster(3)
 	g.waitAll("a lease", (*node).serves)

@@ -4,9 +4,10 @@ import (
 	"reflect"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"pgregory.net/rapid"
 )
 
 func TestMessages(t *testing.T) {

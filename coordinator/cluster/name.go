@@ -24,9 +24,9 @@ const nameCheckTimeout = time.Second
 type nameTakenError struct{ name, addr string }
 
 // newNameTakenError returns a nameTakenError, with the other node's address if gossip knows it.
-func (c *Cluster) newNameTakenError() error {
-	e := &nameTakenError{c.opts.Name, "another address"}
-	if other := c.membership.ConflictingNode(); other != nil {
+func (j *joiner) newNameTakenError() error {
+	e := &nameTakenError{j.opts.Name, "another address"}
+	if other := j.net.gossip.ConflictingNode(); other != nil {
 		e.addr = net.JoinHostPort(other.Addr, strconv.Itoa(other.ClientPort))
 	}
 	return e
@@ -38,7 +38,7 @@ func (e *nameTakenError) Error() string {
 
 // watchName aborts startup if gossip finds a responsive node with the same name. If two such nodes start at about the
 // same time, the later one gives up.
-func (c *Cluster) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
+func (j *joiner) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
@@ -47,34 +47,25 @@ func (c *Cluster) watchName(ctx context.Context, cancel context.CancelCauseFunc)
 			return
 		case <-ticker.C:
 		}
-		other := c.membership.ConflictingNode()
-		if other == nil || other.ClusterID == "" && other.Incarnation > c.incarnation {
+		other := j.net.gossip.ConflictingNode()
+		if other == nil || other.ClusterID == "" && other.Incarnation > j.self.incarnation {
 			continue
 		}
-		if c.isRunning(ctx, net.JoinHostPort(other.Addr, strconv.Itoa(other.ActorPort)), other.Incarnation) {
-			cancel(c.newNameTakenError())
+		if j.net.isRunning(ctx, net.JoinHostPort(other.Addr, strconv.Itoa(other.ActorPort)), other.Incarnation) {
+			cancel(j.newNameTakenError())
 			return
 		}
 	}
-}
-
-// isRunning reports whether the given incarnation responds at addr.
-func (c *Cluster) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
-	defer cancel()
-	b, err := c.transport.Request(ctx, addr, kindCheckName, nil)
-	d := decoder{b: b}
-	return err == nil && d.uint() == incarnation
 }
 
 // checkNameAvailable runs on the leader, and checks that a joining node may use the ID and name that it requests. It
 // returns catalog.NameTaken if a responsive process has either, or an error that tells the operator what to do. If the
 // joiner holds the previous incarnation's port on this machine, that incarnation must have ended, and join is updated
 // to say so.
-func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
+func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
 	var existing topology.Member
 	joiner := join.GetMember()
-	c.store.read(func(s *catalog.State) {
+	p.store.read(func(s *catalog.State) {
 		if m := s.ByID(string(joiner.GetId())); m != nil {
 			existing = m.Member
 		} else if m := s.ByName(string(joiner.GetName())); m != nil {
@@ -86,11 +77,11 @@ func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.Catalog
 	switch {
 	case existing.ID == "" || existing.Incarnation == joiner.GetIncarnation():
 		return nil
-	case existing.Incarnation == c.incarnation, !restarted && existing.ID != c.id.ID && c.isRunning(ctx, addr, existing.Incarnation):
+	case existing.Incarnation == p.self.incarnation, !restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
 		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this node with a different --name", existing.Name, addr)
-	case restarted && c.opts.OnLoopback():
+	case restarted && p.opts.OnLoopback():
 		join.Ended = existing.Incarnation
 	}
 	return nil

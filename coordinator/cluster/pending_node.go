@@ -14,16 +14,16 @@ type PendingNode struct{ c *Cluster }
 // Topology returns the catalog as the previous incarnation last knew it, or nil if it knew none. If the catalog log is
 // lost, the result is reconstructed from the disk.
 func (w PendingNode) Topology() *topology.Topology {
-	if !w.c.isOrphan() {
+	if !w.c.data.isOrphan() {
 		return w.c.Topology()
 	}
-	me := w.c.selfMember().Member
+	me := w.c.net.selfMember().Member
 	me.Number = 1
 	d := &topology.Topology{
-		Slots: topology.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
-		Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.id.Shards),
+		Slots: topology.EvenSlots(w.c.self.id.Shards), ClusterID: w.c.self.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
+		Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.self.id.Shards),
 	}
-	for _, k := range w.c.storedShards() {
+	for _, k := range w.c.data.storedShards() {
 		if k.Shard < len(d.Assignments) {
 			d.Assignments[k.Shard] = topology.Assignment{Primary: me.Number, Epoch: k.Epoch}
 		}
@@ -33,8 +33,8 @@ func (w PendingNode) Topology() *topology.Topology {
 
 // Missing returns what Recover would abandon.
 func (w PendingNode) Missing() Missing {
-	if w.c.isOrphan() {
-		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.id.Shards - len(w.c.storedShards()), Keys: Unknown}
+	if w.c.data.isOrphan() {
+		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.self.id.Shards - len(w.c.data.storedShards()), Keys: Unknown}
 	}
 	return w.c.Missing()
 }

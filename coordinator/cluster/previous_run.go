@@ -51,23 +51,21 @@ func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error
 type previousRun struct {
 	ended          uint64    // the previous incarnation, if it is known to have ended
 	exclusiveSince time.Time // when this process acquired the directory lock and the port, which are exclusive
-	// restoredData is set if the node's shards start with data that was saved somewhere other than on a Disk.
-	restoredData bool
-	tenure       catalog.LeaderTenure
+	tenure         catalog.LeaderTenure
 }
 
 // endedIncarnation returns this member's previous incarnation if it is known to have ended, or if this node has been
 // the leader for so long that any lease it held must have expired. Otherwise it returns 0.
-func (c *Cluster) endedIncarnation() uint64 {
-	st := c.raft().Status()
-	m, ok := c.store.selfMember()
-	b := &c.previous
+func (j *joiner) endedIncarnation() uint64 {
+	st := j.raft.status()
+	m, ok := j.store.selfMember()
+	b := &j.previous
 	switch {
 	case !ok || !st.IsLeader || b.ended == m.Incarnation:
 		return b.ended
 	case isSoleVoter(&st):
 		return m.Incarnation
-	case !b.tenure.OutlastsLeases(st.Term, c.now()):
+	case !b.tenure.OutlastsLeases(st.Term, leaseNow()):
 		return 0
 	}
 	return m.Incarnation

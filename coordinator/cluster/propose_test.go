@@ -24,14 +24,14 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	g.oneCluster(2)
 	logger := slog.New(slog.DiscardHandler)
 	outsider, err := transport.Start(system.New(logger), transport.Config{
-		Bind: "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].clusterID, Epoch: func() uint64 { return 0 },
+		Bind: "127.0.0.1", Logger: logger, ClusterID: g.nodes[0].net.clusterID, Epoch: func() uint64 { return 0 },
 		Self: func() (string, uint64) { return strings.Repeat("e", 40), 1 },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer outsider.Stop()
-	other := g.nodes[1].selfMember()
+	other := g.nodes[1].net.selfMember()
 	other.ID, other.Name, other.RaftID = strings.Repeat("f", 40), "somebody-else", other.RaftID+1
 	for name, entry := range map[string]*catalog.Entry{
 		"settings":            catalog.NewSettings("requirepass", "stolen"),

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,17 +38,29 @@ type Missing struct {
 	Keys   int64 // Unknown if some shards have no reported count
 }
 
-// Missing returns what Recover would abandon.
-func (c *Cluster) Missing() (m Missing) {
-	c.store.read(func(s *catalog.State) {
-		c.reports.Lock()
-		defer c.reports.Unlock()
-		known := false
-		if m.Shards, m.Keys, known = s.Missing(c.isPresent, &c.reports.loads); !known {
-			m.Keys = Unknown
-		}
+// recoverer forces a cluster without quorum to continue, and moves this node to a cluster that another node recovered.
+type recoverer struct {
+	opts    *Options
+	self    *localNode
+	store   *store
+	net     *network
+	raft    *raftGroup
+	lease   *leaseHolder
+	reports *reports
+	data    *localData
+}
+
+// missing returns what run would abandon.
+func (rc *recoverer) missing() (m Missing) {
+	rc.store.read(func(s *catalog.State) {
+		rc.reports.withLoads(func(loads *catalog.Loads) {
+			known := false
+			if m.Shards, m.Keys, known = s.Missing(rc.net.isPresent, loads); !known {
+				m.Keys = Unknown
+			}
+		})
 		for _, member := range s.Members() {
-			if !c.isPresent(&member) {
+			if !rc.net.isPresent(&member) {
 				m.Nodes = append(m.Nodes, member.Name)
 			}
 		}
@@ -55,51 +68,43 @@ func (c *Cluster) Missing() (m Missing) {
 	return m
 }
 
-// isPresent reports whether a member is alive and still has its data. A member that has restarted has its data only if
-// it uses a disk.
-func (c *Cluster) isPresent(m *catalog.Member) bool {
-	node, ok := c.nodes.lookup(m.ID)
-	return m.ID == c.id.ID || ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
-}
-
-// Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
-// lost.
-func (c *Cluster) Recover(ctx context.Context) error {
-	if !c.recovering.TryLock() {
+// run implements Cluster.Recover.
+func (rc *recoverer) run(ctx context.Context) error {
+	if !rc.raft.replacing.TryLock() {
 		return errRecoveryInProgress
 	}
-	defer c.recovering.Unlock()
-	if c.isOrphan() {
-		return c.rebuildCatalog()
+	defer rc.raft.replacing.Unlock()
+	if rc.data.isOrphan() {
+		return rc.rebuildCatalog()
 	}
-	if err := c.checkQuorumLost(); err != nil {
+	if err := rc.checkQuorumLost(); err != nil {
 		return err
 	}
-	longest, err := c.longestLog(ctx)
+	longest, err := rc.longestLog(ctx)
 	if err != nil {
 		return err
 	}
 	if longest != "" {
-		_, err := c.transport.Request(ctx, longest, kindRecover, nil)
+		_, err := rc.net.transport.Request(ctx, longest, kindRecover, nil)
 		return err
 	}
-	return c.forceNewCluster()
+	return rc.forceNewCluster()
 }
 
 // checkQuorumLost returns nil if the cluster has lost quorum, and otherwise an error that explains why it cannot be
 // recovered.
-func (c *Cluster) checkQuorumLost() error {
-	if c.raft() == nil || c.Topology() == nil {
+func (rc *recoverer) checkQuorumLost() error {
+	if rc.raft.runner() == nil || rc.store.topology() == nil {
 		return errNoCatalog
 	}
-	if c.hasLease() { // Check the lease rather than the leader, because a learner may still report its last leader.
+	if rc.lease.valid() { // Check the lease rather than the leader, because a learner may still report its last leader.
 		return errHasQuorum
 	}
-	st := c.raft().Status()
+	st := rc.raft.status()
 	present := 0
-	c.store.read(func(s *catalog.State) {
+	rc.store.read(func(s *catalog.State) {
 		for _, id := range st.Conf.Voters {
-			if m := s.ByRaftID(id); m != nil && c.isPresent(m) {
+			if m := s.ByRaftID(id); m != nil && rc.net.isPresent(m) {
 				present++
 			}
 		}
@@ -112,21 +117,21 @@ func (c *Cluster) checkQuorumLost() error {
 
 // longestLog queries the other survivors, and returns the address of the one with the most up-to-date Raft log, or ""
 // if that is this node. If any survivor has an entry that the lost quorum committed, it is in that log.
-func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
+func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
 	var others []catalog.Member
-	c.store.read(func(s *catalog.State) {
+	rc.store.read(func(s *catalog.State) {
 		for _, m := range s.Members() {
-			if m.ID != c.id.ID && c.isPresent(&m) {
+			if m.ID != rc.self.id.ID && rc.net.isPresent(&m) {
 				others = append(others, m)
 			}
 		}
 	})
-	best := c.raft().Status()
+	best := rc.raft.status()
 	for i := range others {
-		to := c.actorAddr(&others[i].Member)
-		b, err := c.transport.Request(ctx, to, kindLogPosition, nil)
+		to := rc.net.actorAddr(&others[i].Member)
+		b, err := rc.net.transport.Request(ctx, to, kindLogPosition, nil)
 		if err != nil {
 			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that node to recover without it",
 				others[i].Name, err)
@@ -144,8 +149,8 @@ func (c *Cluster) longestLog(ctx context.Context) (addr string, err error) {
 }
 
 // handleLogPosition responds to a query from longestLog.
-func (c *Cluster) handleLogPosition(context.Context, transport.From, []byte) ([]byte, error) {
-	r := c.raft()
+func (rc *recoverer) handleLogPosition(context.Context, transport.From, []byte) ([]byte, error) {
+	r := rc.raft.runner()
 	if r == nil {
 		return nil, errNoLeader
 	}
@@ -154,22 +159,23 @@ func (c *Cluster) handleLogPosition(context.Context, transport.From, []byte) ([]
 }
 
 // handleRecover runs a recovery on behalf of another survivor, which found this node's log to be the longest.
-func (c *Cluster) handleRecover(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
-	return nil, c.Recover(ctx)
+func (rc *recoverer) handleRecover(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
+	return nil, rc.run(ctx)
 }
 
 // forceNewCluster makes this node the only voter of a new Raft group that continues from its catalog state.
-func (c *Cluster) forceNewCluster() error {
-	missing, restart := c.Missing(), catalog.RestartInfo{}
-	if c.opts.Disk != nil && c.hooks.Load() == nil {
-		restart = c.opts.Disk.RestartInfo()
+func (rc *recoverer) forceNewCluster() error {
+	missing, restart := rc.missing(), catalog.RestartInfo{}
+	if rc.opts.Disk != nil && rc.self.hooks.Load() == nil {
+		restart = rc.opts.Disk.RestartInfo()
 	}
-	r, err := c.raft().ForceNewGroup(func() (applied uint64, err error) {
-		c.store.mutate(func(s *catalog.State) {
-			c.reports.Lock()
-			defer c.reports.Unlock()
-			next := s.AfterRestart(c.id.ID, restart)
-			if err = next.Recover(newID(), c.isPresent, &c.reports.loads, time.Now().UnixMilli()); err == nil {
+	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
+		rc.store.mutate(func(s *catalog.State) {
+			next := s.AfterRestart(rc.self.id.ID, restart)
+			rc.reports.withLoads(func(loads *catalog.Loads) {
+				err = next.Recover(newID(), rc.net.isPresent, loads, time.Now().UnixMilli())
+			})
+			if err == nil {
 				*s = *next
 			}
 			applied = s.Applied()
@@ -179,39 +185,22 @@ func (c *Cluster) forceNewCluster() error {
 	if err != nil {
 		return fmt.Errorf("cannot recover the catalog on this node (%w): restart the node", err)
 	}
-	c.store.setStatus(r.Status())
-	c.raftRunner.Store(r)
-	c.opts.Logger.Warn("cluster recovered without the missing nodes at operator request", "nodes", missing.Nodes,
+	rc.raft.replace(r)
+	rc.opts.Logger.Warn("cluster recovered without the missing nodes at operator request", "nodes", missing.Nodes,
 		"emptied_shards", missing.Shards)
 	return nil
 }
 
-// recoveredClusterNode returns a live node of a newer cluster that was recovered from this node's, or nil if there is
-// none.
-func (c *Cluster) recoveredClusterNode() (found *membership.Member) {
-	origin, recoveries := "", 0
-	c.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
-	if origin == "" {
-		return nil
-	}
-	for _, m := range c.membership.Members() {
-		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Count > recoveries {
-			found, recoveries = &m, m.Recovery.Count
-		}
-	}
-	return found
-}
-
 // joinRecoveredCluster asks a node of the recovered cluster whether this incarnation is a member, and if so switches to
 // that cluster. The node's shards are unaffected.
-func (c *Cluster) joinRecoveredCluster(ctx context.Context, to *membership.Member) error {
-	if !c.recovering.TryLock() {
+func (rc *recoverer) joinRecoveredCluster(ctx context.Context, to *membership.Member) error {
+	if !rc.raft.replacing.TryLock() {
 		return nil
 	}
-	defer c.recovering.Unlock()
+	defer rc.raft.replacing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
-	b, err := c.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindCheckMembership, nil)
+	b, err := rc.net.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindCheckMembership, nil)
 	if err != nil {
 		return err
 	}
@@ -223,23 +212,23 @@ func (c *Cluster) joinRecoveredCluster(ctx context.Context, to *membership.Membe
 	case belongs == 0:
 		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node to rejoin empty")
 	}
-	c.raft().Stop()
-	for _, group := range c.nodeDir.log.Groups() {
-		if err := c.nodeDir.log.Drop(group); err != nil {
+	rc.raft.runner().Stop()
+	for _, group := range rc.self.dir.log.Groups() {
+		if err := rc.self.dir.log.Drop(group); err != nil {
 			return fmt.Errorf("reset catalog log: %w", err)
 		}
 	}
-	c.store.switchCluster(id)
-	if err := c.startRaft(false); err != nil {
+	rc.store.switchCluster(id)
+	if err := rc.raft.start(false); err != nil {
 		return err
 	}
-	c.opts.Logger.Info("joined the recovered cluster")
+	rc.opts.Logger.Info("joined the recovered cluster")
 	return nil
 }
 
 // handleCheckMembership responds to a query from joinRecoveredCluster.
-func (c *Cluster) handleCheckMembership(_ context.Context, from transport.From, _ []byte) (b []byte, err error) {
-	c.store.read(func(s *catalog.State) {
+func (rc *recoverer) handleCheckMembership(_ context.Context, from transport.From, _ []byte) (b []byte, err error) {
+	rc.store.read(func(s *catalog.State) {
 		m := s.ByID(from.ID)
 		id, _ := s.Cluster()
 		yes := 0
@@ -249,4 +238,29 @@ func (c *Cluster) handleCheckMembership(_ context.Context, from transport.From, 
 		b = append(binary.AppendUvarint([]byte{byte(yes)}, uint64(len(id))), id...)
 	})
 	return b, nil
+}
+
+// rebuildCatalog makes an orphaned node the only member of its cluster, with the data on its disk and the settings that
+// it was started with.
+func (rc *recoverer) rebuildCatalog() error {
+	if rc.raft.runner() == nil {
+		return errNoCatalog
+	}
+	data, at := rc.data.storedShards(), time.Now().UnixMilli()
+	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at, slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
+	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
+		rc.store.mutate(func(s *catalog.State) {
+			var next *catalog.State
+			if next, err = catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, data); err == nil {
+				*s, applied = *next, next.Applied()
+			}
+		})
+		return applied, err
+	})
+	if err != nil {
+		return fmt.Errorf("cannot rebuild the catalog (%w): restart this node", err)
+	}
+	rc.raft.replace(r)
+	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(data), "total_shards", rc.self.id.Shards)
+	return nil
 }

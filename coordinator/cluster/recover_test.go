@@ -59,7 +59,7 @@ func TestRecover(t *testing.T) {
 	}
 	left := g.nodes[3:]
 	g.wait("quorum to be lost", func() bool {
-		return left[0].checkQuorumLost() == nil && left[1].checkQuorumLost() == nil && len(left[0].Missing().Nodes) == 3
+		return left[0].recoverer.checkQuorumLost() == nil && left[1].recoverer.checkQuorumLost() == nil && len(left[0].Missing().Nodes) == 3
 	})
 	if m := left[0].Missing(); m.Shards+left[0].ShardCount()+left[1].ShardCount() != 12 {
 		t.Errorf("missing: %+v", m)
@@ -104,11 +104,11 @@ func TestRecoverLearner(t *testing.T) {
 	}
 	g.leader().stop()
 	left := g.up()[0]
-	g.wait("quorum to be lost", func() bool { return left.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1 })
+	g.wait("quorum to be lost", func() bool { return left.recoverer.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1 })
 	if err := left.Leave(testContext(t), false); err == nil {
 		t.Error("Leave succeeded without a quorum")
 	}
-	left.leaving.Store(false)
+	left.joiner.leaving.Store(false)
 	if err := left.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}

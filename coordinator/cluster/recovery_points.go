@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
 
-	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -45,7 +43,7 @@ func (m RecoveryPoints) Send(ctx context.Context, to *topology.Member, r recover
 	}
 	b, err := json.Marshal(r)
 	if err == nil {
-		b, err = m.Cluster.transport.Request(ctx, m.Cluster.actorAddr(to), kindRecoveryPoint, b)
+		b, err = m.Cluster.net.transport.Request(ctx, m.Cluster.net.actorAddr(to), kindRecoveryPoint, b)
 	}
 	if err == nil {
 		err = json.Unmarshal(b, &a)
@@ -54,7 +52,7 @@ func (m RecoveryPoints) Send(ctx context.Context, to *topology.Member, r recover
 }
 
 func (m RecoveryPoints) handleLocally(ctx context.Context, r recovery.Request) (recovery.Response, error) {
-	if hooks := m.Cluster.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
+	if hooks := m.Cluster.self.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
 		return hooks.RecoveryPoint(ctx, r)
 	}
 	return recovery.Response{}, errNoRecoveryPoints
@@ -71,13 +69,4 @@ func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, pay
 		return nil, err
 	}
 	return json.Marshal(a)
-}
-
-// hasSurvivor reports whether gossip sees the current incarnation of any data node alive. Such a node may be marked
-// down only because the catalog had no leader, and may have acknowledged writes after the last recovery point.
-func (c *Cluster) hasSurvivor(s *catalog.State) bool {
-	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
-		node, ok := c.nodes.lookup(m.ID)
-		return ok && !m.Witness && node.Status == membership.Alive && node.Incarnation == m.Incarnation
-	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // errIncarnationEnded means that the catalog no longer lists this process as its member's current incarnation.
@@ -46,7 +45,7 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, iso
 // UnderReplicated.
 func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
 	m, ok := c.store.selfMember()
-	if !ok || m.Incarnation != c.incarnation {
+	if !ok || m.Incarnation != c.self.incarnation {
 		return errIncarnationEnded
 	}
 	if _, err := c.Propose(ctx, catalog.NewMarkReplicated(&m, stored)); !errors.Is(err, catalog.StaleEpoch) {
@@ -69,9 +68,9 @@ func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []
 		return nil
 	}
 	// Invalidate any delayed entry, and find out whether an earlier attempt succeeded.
-	for ctx.Err() == nil && c.ctx.Err() == nil {
-		if c.DropReplica(ctx, to, false, true) == nil && c.raft().ReadIndex(ctx) == nil {
-			awaitEpoch(c.epoch())
+	for ctx.Err() == nil && c.tasks.ctx.Err() == nil {
+		if c.DropReplica(ctx, to, false, true) == nil && c.raft.runner().ReadIndex(ctx) == nil {
+			awaitEpoch(c.store.epoch())
 			break
 		}
 		time.Sleep(fastPollInterval)
@@ -89,9 +88,9 @@ func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Rep
 		var e *catalog.Entry
 		err, ended := errIncarnationEnded, false
 		c.store.read(func(s *catalog.State) {
-			me, other := s.ByID(c.id.ID), s.ByNumber(replica.Member)
+			me, other := s.ByID(c.self.id.ID), s.ByNumber(replica.Member)
 			switch {
-			case me == nil || me.Incarnation != c.incarnation:
+			case me == nil || me.Incarnation != c.self.incarnation:
 			case other == nil || other.IncarnationID != replica.IncarnationID || other.Incarnation == 0:
 				// A replica on disk remains promotable until it is dropped.
 				if err = errReplicaEnded; me.DiskReplica != 0 {
@@ -111,80 +110,14 @@ func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Rep
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
 		}
-		for c.epoch() < r.Epoch { // Catch up with the leader before retrying.
+		for c.store.epoch() < r.Epoch { // Catch up with the leader before retrying.
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
-			case <-c.ctx.Done():
+			case <-c.tasks.ctx.Done():
 				return errStopped
 			case <-time.After(fastPollInterval):
 			}
 		}
 	}
-}
-
-// superseded reports whether the cluster has moved on without this incarnation.
-func (c *Cluster) superseded() (yes bool) {
-	c.store.read(func(s *catalog.State) { yes = s.Superseded(c.id.ID, c.incarnation) })
-	return yes
-}
-
-// supersededWait is how long a refused node waits for the catalog entry that explains the refusal.
-const supersededWait = 2 * time.Second
-
-// awaitSuperseded is like superseded, but waits briefly, because a refusal can arrive before the entry that caused it.
-func (c *Cluster) awaitSuperseded() bool {
-	for deadline := time.Now().Add(supersededWait); !c.superseded(); time.Sleep(supersededWait / 200) {
-		if c.ctx.Err() != nil || time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
-}
-
-// screenProposal runs on the leader before it proposes e. It returns an entry that must be applied first, or a refusal.
-func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
-	c.store.read(func(s *catalog.State) {
-		c.reports.Lock()
-		defer c.reports.Unlock()
-		v := c.leaderView(&consensus.Status{})
-		if first = s.Prerequisite(e, v); first.GetTruncate() != nil && c.hasSurvivor(s) {
-			first = nil
-		}
-		if first.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
-			refused = catalog.AwaitingPeers
-		}
-		if first != nil || refused != catalog.Accepted {
-			return
-		}
-		drop := e.GetReplicaDrop()
-		primary := s.ByID(string(drop.GetPrimary().GetId()))
-		switch {
-		case primary == nil:
-		case drop.GetIsolated() && s.ShouldFailOverIsolated(primary, v):
-			c.opts.Logger.Warn("node is isolated, failing over to its replica", "node", primary.Name)
-			c.reports.isolated[primary.ID] = primary.Incarnation
-			refused = catalog.ReplicaRequired
-		default:
-			delete(c.reports.isolated, primary.ID)
-		}
-	})
-	return first, refused
-}
-
-// withholdsLease reports whether to ignore a heartbeat from an isolated node, so that its lease expires and its replica
-// is promoted.
-func (c *Cluster) withholdsLease(s *catalog.State, b pendingHeartbeat) bool {
-	c.reports.Lock()
-	defer c.reports.Unlock()
-	if c.reports.isolated[b.id] != b.incarnation {
-		return false
-	}
-	if m := s.ByID(b.id); m != nil {
-		if candidate, complete := s.PromotionCandidate(m, nil); candidate != nil && complete {
-			return true
-		}
-	}
-	delete(c.reports.isolated, b.id)
-	return false
 }

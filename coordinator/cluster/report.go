@@ -10,7 +10,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/placement"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // Unknown marks a number in a Report that has not been reported.
@@ -50,16 +52,18 @@ type Move struct {
 // reports holds the contents of the heartbeats that this node has received as the leader or a voter. Its mutex may be
 // taken while the store's is held, but never the other way around.
 type reports struct {
-	sync.Mutex
+	opts  *Options
+	self  *localNode
+	store *store
+	net   *network
+	raft  *raftGroup
+
+	mu         sync.Mutex
 	loads      catalog.Loads
 	heartbeats map[string]lastHeartbeat // by node ID
 	// isolated maps node IDs to the incarnations whose heartbeats are ignored, so that they fail over to their
 	// replicas.
 	isolated map[string]uint64
-}
-
-func newReports() reports {
-	return reports{heartbeats: map[string]lastHeartbeat{}, isolated: map[string]uint64{}}
 }
 
 // lastHeartbeat is a member's most recent heartbeat.
@@ -71,64 +75,65 @@ type lastHeartbeat struct {
 	stall             Stall
 }
 
-// recordHeartbeat stores the contents of a heartbeat. The caller must hold the locks on the store and on c.reports.
-func (c *Cluster) recordHeartbeat(s *catalog.State, from transport.From, h *heartbeat) {
+// record stores the contents of a heartbeat. The caller must hold the lock on the store.
+func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	m := s.ByID(from.ID)
 	if m == nil || m.Incarnation != from.Incarnation {
 		return
 	}
-	c.reports.loads.Report(s, from.ID, from.Incarnation, h.loads)
-	if len(c.reports.heartbeats) > len(s.Members())+topology.MaxMembers {
-		maps.DeleteFunc(c.reports.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.loads.Report(s, from.ID, from.Incarnation, h.loads)
+	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
+		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
-	c.reports.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}
+	rs.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, leaseNow(), h.moves, h.maxClusterVersion, h.stall}
 }
 
-// Report returns the leader's report on all members. If the leader does not respond within reportTimeout, complete is
-// false and the report contains only what this node knows.
-func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) {
-	if c.raft().Status().IsLeader {
-		return c.leaderReport(), true
+// fetch implements Cluster.Report.
+func (rs *reports) fetch(ctx context.Context) (r Report, complete bool) {
+	if rs.raft.status().IsLeader {
+		return rs.leaderReport(), true
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	if addr := c.leaderAddr(); addr != "" {
-		if b, err := c.transport.Request(ctx, addr, kindReport, nil); err == nil {
+	if addr := rs.raft.leaderAddr(); addr != "" {
+		if b, err := rs.net.transport.Request(ctx, addr, kindReport, nil); err == nil {
 			if r, err = parseReport(b); err == nil {
 				return r, true
 			}
 		}
 	}
-	return c.localReport(), false
+	return rs.localReport(), false
 }
 
-// handleReport responds to a request for the leader's report.
-func (c *Cluster) handleReport(context.Context, transport.From, []byte) ([]byte, error) {
-	if !c.raft().Status().IsLeader {
+// handleRequest responds to a request for the leader's report.
+func (rs *reports) handleRequest(context.Context, transport.From, []byte) ([]byte, error) {
+	if !rs.raft.status().IsLeader {
 		return nil, errNoLeader
 	}
-	r := c.leaderReport()
+	r := rs.leaderReport()
 	return r.encode(), nil
 }
 
 // leaderReport builds a report from the heartbeats that this node has received.
-func (c *Cluster) leaderReport() (r Report) {
-	c.store.read(func(s *catalog.State) {
-		c.reports.Lock()
-		defer c.reports.Unlock()
-		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&c.reports.loads)
+func (rs *reports) leaderReport() (r Report) {
+	rs.store.read(func(s *catalog.State) {
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&rs.loads)
 		for _, m := range s.Members() {
-			for _, k := range c.reports.loads.Keys(s, m.Number) {
+			for _, k := range rs.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys
 			}
-			last, ok := c.reports.heartbeats[m.ID]
+			last, ok := rs.heartbeats[m.ID]
 			if !ok || last.incarnation != m.Incarnation {
 				continue
 			}
-			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, c.now() - last.at, last.stall.Description})
+			r.Heartbeats = append(r.Heartbeats, HeartbeatAge{m.Number, leaseNow() - last.at, last.stall.Description})
 			for _, v := range last.moves {
 				if v.Shard < s.Shards() && s.Assignment(v.Shard).MoveID == v.ID {
-					v.Age += c.now() - last.at
+					v.Age += leaseNow() - last.at
 					r.Moves = append(r.Moves, v)
 				}
 			}
@@ -139,9 +144,9 @@ func (c *Cluster) leaderReport() (r Report) {
 
 // localReport returns what this node knows without the leader: its own state and, if it is a voter, the key counts from
 // the heartbeats that other members have sent to it.
-func (c *Cluster) localReport() (r Report) {
-	r.Keys = c.leaderReport().Keys
-	hooks := c.hooks.Load()
+func (rs *reports) localReport() (r Report) {
+	r.Keys = rs.leaderReport().Keys
+	hooks := rs.self.hooks.Load()
 	if hooks == nil {
 		return r
 	}
@@ -152,4 +157,101 @@ func (c *Cluster) localReport() (r Report) {
 	}
 	r.Moves = hooks.Moves()
 	return r
+}
+
+// beginTerm discards the heartbeats and isolation decisions of earlier terms.
+func (rs *reports) beginTerm() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	clear(rs.heartbeats)
+	clear(rs.isolated)
+}
+
+// withLoads calls f with the reported shard loads, which f must not retain.
+func (rs *reports) withLoads(f func(*catalog.Loads)) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	f(&rs.loads)
+}
+
+// withView calls f with the controller's inputs, which f must not retain.
+func (rs *reports) withView(st *consensus.Status, f func(catalog.View)) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	f(rs.view(st))
+}
+
+// view returns the controller's inputs. The caller must hold rs.mu.
+func (rs *reports) view(st *consensus.Status) catalog.View {
+	return catalog.View{
+		Now: leaseNow(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &rs.loads,
+		Alive: func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
+		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
+			s, ok := rs.heartbeats[m.ID]
+			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
+			return catalog.HeartbeatInfo{Age: leaseNow() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
+		},
+	}
+}
+
+// addKeyCounts adds the last reported key counts of a returning member's shards to its join entry.
+func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
+	rs.store.read(func(s *catalog.State) {
+		m := s.ByID(string(join.GetMember().GetId()))
+		if m == nil {
+			return
+		}
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		for _, k := range rs.loads.Keys(s, m.Number) {
+			join.Keys = append(join.Keys, &troupev1.CatalogKeys{Shard: uint32(k.Shard), Keys: k.Keys})
+		}
+	})
+}
+
+// screenProposal runs on the leader before it proposes e. It returns an entry that must be applied first, or a refusal.
+func (rs *reports) screenProposal(e *catalog.Entry) (first *catalog.Entry, refused catalog.Refusal) {
+	rs.store.read(func(s *catalog.State) {
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		v := rs.view(&consensus.Status{})
+		if first = s.Prerequisite(e, v); first.GetTruncate() != nil && rs.net.hasSurvivor(s) {
+			first = nil
+		}
+		if first.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
+			refused = catalog.AwaitingPeers
+		}
+		if first != nil || refused != catalog.Accepted {
+			return
+		}
+		drop := e.GetReplicaDrop()
+		primary := s.ByID(string(drop.GetPrimary().GetId()))
+		switch {
+		case primary == nil:
+		case drop.GetIsolated() && s.ShouldFailOverIsolated(primary, v):
+			rs.opts.Logger.Warn("node is isolated, failing over to its replica", "node", primary.Name)
+			rs.isolated[primary.ID] = primary.Incarnation
+			refused = catalog.ReplicaRequired
+		default:
+			delete(rs.isolated, primary.ID)
+		}
+	})
+	return first, refused
+}
+
+// withholdsLease reports whether to ignore a heartbeat from an isolated node, so that its lease expires and its replica
+// is promoted.
+func (rs *reports) withholdsLease(s *catalog.State, b pendingHeartbeat) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.isolated[b.id] != b.incarnation {
+		return false
+	}
+	if m := s.ByID(b.id); m != nil {
+		if candidate, complete := s.PromotionCandidate(m, nil); candidate != nil && complete {
+			return true
+		}
+	}
+	delete(rs.isolated, b.id)
+	return false
 }

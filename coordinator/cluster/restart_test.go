@@ -49,7 +49,7 @@ func TestRestartWithDirectory(t *testing.T) {
 	if err := n.SetSettings(testContext(t), "maxmemory", "7"); err != nil {
 		t.Fatal(err)
 	}
-	was, before := n.id, n.Topology()
+	was, before := n.self.id, n.Topology()
 	for i := range 2 {
 		o := g.restartOptions(n, true)
 		if i == 1 { // As the only voter, it knows that no other leader can have renewed its old lease.
@@ -57,8 +57,8 @@ func TestRestartWithDirectory(t *testing.T) {
 		}
 		n = g.start(o)
 		now := n.Topology()
-		if n.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
-			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.id, was, now.Epoch, before.Epoch)
+		if n.self.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
+			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.self.id, was, now.Epoch, before.Epoch)
 		}
 		if now.LocalMember().Incarnation == before.LocalMember().Incarnation || now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
 			t.Error("the catalog did not record the new incarnation")
@@ -112,14 +112,14 @@ func TestRestartWithoutDirectory(t *testing.T) {
 	g := startCluster(t, 3)
 	g.waitVoters(3)
 	n := g.nodes[2]
-	was, number := n.id, n.Topology().Self
+	was, number := n.self.id, n.Topology().Self
 	o := g.restartOptions(n, true)
 	n = g.start(o)
-	if n.id.ID != was.ID || n.id.RaftID == was.RaftID || n.Topology().Self != number {
-		t.Errorf("identity is %+v, was %+v; number is %d, was %d", n.id, was, n.Topology().Self, number)
+	if n.self.id.ID != was.ID || n.self.id.RaftID == was.RaftID || n.Topology().Self != number {
+		t.Errorf("identity is %+v, was %+v; number is %d, was %d", n.self.id, was, n.Topology().Self, number)
 	}
 	g.oneCluster(3)
-	g.awaitReplacement(was, n.id)
+	g.awaitReplacement(was, n.self.id)
 }
 
 // awaitReplacement waits until a new Raft ID has replaced an old one in a group of three voters.
@@ -139,25 +139,25 @@ func TestLostLog(t *testing.T) {
 	o := g.withDir(g.joiner())
 	n := g.start(o)
 	g.waitVoters(3)
-	was := n.id
+	was := n.self.id
 	n.stop()
 	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
 		t.Fatal(err)
 	}
 	n = g.start(g.restartOptions(n, false))
-	if n.id.ID != was.ID || n.id.RaftID == was.RaftID {
-		t.Errorf("identity is %+v, was %+v", n.id, was)
+	if n.self.id.ID != was.ID || n.self.id.RaftID == was.RaftID {
+		t.Errorf("identity is %+v, was %+v", n.self.id, was)
 	}
-	g.awaitReplacement(was, n.id)
-	was = n.id
+	g.awaitReplacement(was, n.self.id)
+	was = n.self.id
 	n.stop()
 	if err := os.Remove(filepath.Join(o.Dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
 	o.Name = "n3b" // The old name belongs to a different node, which is down.
 	n = g.start(o)
-	if n.id.ID == was.ID || n.id.RaftID == was.RaftID {
-		t.Errorf("identity is %+v, was %+v", n.id, was)
+	if n.self.id.ID == was.ID || n.self.id.RaftID == was.RaftID {
+		t.Errorf("identity is %+v, was %+v", n.self.id, was)
 	}
 	g.oneCluster(4)
 }
@@ -173,17 +173,17 @@ func TestInterruptedBootstrap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Cluster{opts: o, id: id, nodeDir: h, store: newStore(id.ID)}
-	if err := c.startRaft(true); err != nil {
+	c := newCluster(&o, &localNode{id: id, dir: h})
+	if err := c.raft.start(true); err != nil {
 		t.Fatal(err)
 	}
-	c.raft().Stop()
+	c.raft.runner().Stop()
 	if err := h.close(); err != nil {
 		t.Fatal(err)
 	}
 	n := g.start(o)
-	if n.id.ID != id.ID || n.id.RaftID == id.RaftID {
-		t.Errorf("identity is %+v, was %+v", n.id, id)
+	if n.self.id.ID != id.ID || n.self.id.RaftID == id.RaftID {
+		t.Errorf("identity is %+v, was %+v", n.self.id, id)
 	}
 	g.oneCluster(2)
 }
@@ -205,7 +205,7 @@ func TestLostData(t *testing.T) {
 	})
 	// The leader is the node that will stop, so wait until the other voters have the counts too.
 	for _, m := range g.nodes[1:] {
-		g.wait("the key counts to reach the voters", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
+		g.wait("the key counts to reach the voters", func() bool { r := m.reports.leaderReport(); return r.Keys[11] == 111 })
 	}
 	g.start(g.restartOptions(n, false))
 	primary := func(d *topology.Topology, lost bool) bool {

@@ -17,20 +17,20 @@ type Stall struct {
 
 // givesUpLease reports whether this node has stopped renewing its lease because it is stalled. A sole voter never does,
 // because a node restarts after a failover and the cluster cannot operate without that voter.
-func (c *Cluster) givesUpLease() bool {
-	hooks := c.hooks.Load()
+func (g *raftGroup) givesUpLease() bool {
+	hooks := g.self.hooks.Load()
 	if hooks == nil || !hooks.Stall().TimedOut {
 		return false
 	}
-	st := c.raft().Status()
+	st := g.status()
 	return len(st.Conf.Voters) != 1 || !st.Conf.IsVoter(st.ID)
 }
 
 // resignIfStalled transfers leadership from a stalled node to the voter with the longest log, so that a healthy node
 // performs the failover and raises the alerts. It tries at most once per proposeTimeout.
 func (l *leader) resignIfStalled(st *consensus.Status) {
-	now := l.c.now()
-	if now < l.nextResignation || !l.c.givesUpLease() {
+	now := leaseNow()
+	if now < l.nextResignation || !l.raft.givesUpLease() {
 		return
 	}
 	var best catalog.Peer

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"sync"
 
 	"github.com/troupedb/troupe/actors/membership"
@@ -180,4 +181,55 @@ func (s *store) selfMember() (m catalog.Member, ok bool) {
 		}
 	})
 	return m, ok
+}
+
+// epoch returns the catalog epoch that this node has applied.
+func (s *store) epoch() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Epoch()
+}
+
+// preview calls catalog.State.Preview.
+func (s *store) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Preview(e)
+}
+
+// functions returns the function libraries.
+func (s *store) functions() *catalog.Functions {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Functions()
+}
+
+// superseded reports whether the cluster has moved on without the given incarnation of this node.
+func (s *store) superseded(incarnation uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Superseded(s.self, incarnation)
+}
+
+// shardCount returns the number of shards for which this node is the primary.
+func (s *store) shardCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m := s.state.ByID(s.self); m != nil {
+		return s.state.ShardCount(m.Number)
+	}
+	return 0
+}
+
+// errUnknownMember means that a member from a recent topology has since been removed.
+var errUnknownMember = errors.New("the node is no longer a member")
+
+// memberID returns the node ID of member n.
+func (s *store) memberID(n topology.MemberNumber) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m := s.state.ByNumber(n); m != nil {
+		return m.ID, nil
+	}
+	return "", errUnknownMember
 }

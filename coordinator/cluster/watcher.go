@@ -1,18 +1,28 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/recovery"
 )
+
+// lossReminderInterval is how often a node logs the unacknowledged data losses again.
+const lossReminderInterval = 10 * time.Minute
 
 // catalogWatcher calls the hooks when the catalog changes.
 type catalogWatcher struct {
-	c             *Cluster
+	opts   *Options
+	self   *localNode
+	tasks  *taskGroup
+	store  *store
+	net    *network
+	lease  *leaseHolder
+	joiner *joiner
+
 	hooks         *Hooks
 	last          *topology.Topology // the last topology that was passed to the hooks
 	settingsEpoch uint64             // epoch of the last settings that were passed to the hooks
@@ -24,44 +34,6 @@ type catalogWatcher struct {
 	superseded bool // the Superseded hook has been called
 }
 
-// Run starts calling the hooks. They have received the current state by the time it returns.
-func (c *Cluster) Run(h Hooks) {
-	h.setDefaults()
-	f := &catalogWatcher{
-		c: c, hooks: &h, settingsEpoch: ^uint64(0), suspected: map[topology.MemberNumber]bool{}, markedDown: map[string]bool{},
-	}
-	f.poll()
-	c.hooks.Store(&h)
-	c.publishLease()
-	c.done.Go(f.run)
-	c.done.Go(func() { recovery.RunLeader(c.ctx, RecoveryPoints{c}, c.opts.Logger) })
-	if c.opts.Witness {
-		c.done.Go(func() { c.witnessLoop(h.Superseded) })
-	}
-}
-
-// publishLease calls the LeaseChanged hook with the lease's expiry, or 0 if there is no lease. It holds leaseMu during
-// the call, so that the last call always reflects the latest state.
-func (c *Cluster) publishLease() {
-	c.leaseMu.Lock()
-	defer c.leaseMu.Unlock()
-	until, ok := c.lease.Until()
-	if !ok {
-		until = 0
-	}
-	if hooks := c.hooks.Load(); hooks != nil {
-		hooks.LeaseChanged(time.Duration(until) * time.Millisecond)
-	}
-}
-
-// setAppliedEpoch records in the lease that the node's shards reflect the catalog up to epoch.
-func (c *Cluster) setAppliedEpoch(epoch uint64) {
-	c.leaseMu.Lock()
-	c.lease.Applied(epoch)
-	c.leaseMu.Unlock()
-	c.publishLease()
-}
-
 func (f *catalogWatcher) run() {
 	reminder := time.NewTicker(lossReminderInterval)
 	defer reminder.Stop()
@@ -69,11 +41,11 @@ func (f *catalogWatcher) run() {
 		select {
 		case <-reminder.C:
 			if f.last != nil {
-				f.c.logLosses(nil, f.last.Losses)
+				f.logLosses(nil, f.last.Losses)
 			}
-		case <-f.c.ctx.Done():
+		case <-f.tasks.ctx.Done():
 			return
-		case <-f.c.store.changed:
+		case <-f.store.changed:
 			f.poll()
 		}
 	}
@@ -81,34 +53,34 @@ func (f *catalogWatcher) run() {
 
 // poll calls the hooks for everything that has changed.
 func (f *catalogWatcher) poll() {
-	d := f.c.store.topology()
+	d := f.store.topology()
 	if d == nil {
 		return
 	}
 	f.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
 	if f.last == nil || d.Epoch > f.last.Epoch {
 		if f.last == nil || d.ClusterID != f.last.ClusterID {
-			origin, r := f.c.store.origin()
+			origin, r := f.store.origin()
 			if r.Count > 0 {
-				f.c.membership.SetRecovery(r)
+				f.net.gossip.SetRecovery(r)
 			}
-			if err := f.c.nodeDir.recordCluster(&f.c.id, origin, r.Count, d.Shards()); err != nil {
-				f.c.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
+			if err := f.self.dir.recordCluster(&f.self.id, origin, r.Count, d.Shards()); err != nil {
+				f.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
 			}
 		}
 		if f.wasRemoved(d) {
-			f.c.opts.Logger.Error(errRemoved.Error())
+			f.opts.Logger.Error(errRemoved.Error())
 		}
-		f.hooks.Functions(f.c.Functions())
+		f.hooks.Functions(f.store.functions())
 		f.hooks.TopologyChanged(d)
-		f.c.setAppliedEpoch(d.Epoch)
+		f.lease.setAppliedEpoch(d.Epoch)
 		f.logChanges(d)
 		f.last = d
 	}
 	f.updateSuspicion(d)
-	if !f.superseded && f.c.superseded() {
+	if !f.superseded && f.store.superseded(f.self.incarnation) {
 		f.superseded = true
-		f.c.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
+		f.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
 		f.hooks.Superseded()
 	}
 	f.syncScriptFlush()
@@ -118,7 +90,7 @@ func (f *catalogWatcher) poll() {
 func (f *catalogWatcher) syncSettings() {
 	var pairs []string
 	var epoch uint64
-	f.c.store.read(func(s *catalog.State) {
+	f.store.read(func(s *catalog.State) {
 		if epoch = s.SettingsEpoch(); epoch != f.settingsEpoch {
 			s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
 		}
@@ -129,16 +101,10 @@ func (f *catalogWatcher) syncSettings() {
 	}
 }
 
-// Functions returns the function libraries in this node's catalog state.
-func (c *Cluster) Functions() (f *catalog.Functions) {
-	c.store.read(func(s *catalog.State) { f = s.Functions() })
-	return f
-}
-
 // syncScriptFlush calls the ScriptsFlushed hook if the script cache has been flushed since the previous poll.
 func (f *catalogWatcher) syncScriptFlush() {
 	var epoch uint64
-	f.c.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
+	f.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
 	if f.flushEpoch != nil && *f.flushEpoch != epoch {
 		f.hooks.ScriptsFlushed()
 	}
@@ -153,26 +119,26 @@ func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self {
-			down := f.c.nodes.unresponsive(m.ID)
-			drained := f.c.nodes.left(m.ID) && shardCount(d, m.Number) == 0
+			down := f.net.nodes.unresponsive(m.ID)
+			drained := f.net.nodes.left(m.ID) && shardCount(d, m.Number) == 0
 			suspected[m.Number] = down && !drained || m.State == topology.Down
-			unresponsive[f.c.actorAddr(m)] = down
+			unresponsive[f.net.actorAddr(m)] = down
 		}
 	}
 	for i := range d.Members { // A live member may have reused the address.
-		if m := &d.Members[i]; m.Number == d.Self || !f.c.nodes.unresponsive(m.ID) {
-			unresponsive[f.c.actorAddr(m)] = false
+		if m := &d.Members[i]; m.Number == d.Self || !f.net.nodes.unresponsive(m.ID) {
+			unresponsive[f.net.actorAddr(m)] = false
 		}
 	}
 	for addr := range f.markedDown {
 		if !unresponsive[addr] {
-			f.c.transport.MarkUp(addr)
+			f.net.transport.MarkUp(addr)
 			delete(f.markedDown, addr)
 		}
 	}
 	for addr, yes := range unresponsive {
 		if yes && !f.markedDown[addr] {
-			f.c.transport.MarkDown(addr)
+			f.net.transport.MarkDown(addr)
 			f.markedDown[addr] = true
 		}
 	}
@@ -187,7 +153,7 @@ func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 
 // logChanges logs changes in the members' states, as well as failovers and data losses.
 func (f *catalogWatcher) logChanges(d *topology.Topology) {
-	log := f.c.opts.Logger
+	log := f.opts.Logger
 	for i := range d.Members {
 		m := &d.Members[i]
 		was := topology.Up
@@ -219,7 +185,7 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 	if f.last != nil {
 		known = f.last.Losses
 	}
-	f.c.logLosses(known, d.Losses)
+	f.logLosses(known, d.Losses)
 }
 
 // logFailovers logs the failovers that have occurred since the last topology.
@@ -232,8 +198,8 @@ func (f *catalogWatcher) logFailovers(d *topology.Topology) {
 	}
 	for _, t := range d.Failovers {
 		if f.last != nil && !slices.Contains(f.last.Failovers, t) {
-			f.c.opts.Logger.Warn("failover complete", "node", name(t.To), "from", name(t.From),
-				"shards", t.Shards, "silent", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+			f.opts.Logger.Warn("failover complete", "node", name(t.To), "from", name(t.From),
+				"shards", t.Shards, "unresponsive_for", time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 	}
 }
@@ -243,7 +209,7 @@ func (f *catalogWatcher) logMembershipChanges(d *topology.Topology) {
 	if f.last == nil {
 		return
 	}
-	log := f.c.opts.Logger
+	log := f.opts.Logger
 	same := func(d *topology.Topology, m *topology.Member) bool {
 		o := d.Member(m.Number)
 		return o != nil && o.ID == m.ID
@@ -271,4 +237,29 @@ func shardCount(d *topology.Topology, n topology.MemberNumber) (shards int) {
 		}
 	}
 	return shards
+}
+
+// errRemoved means that the cluster removed this node while it was running with data on its disk.
+var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and rejoin empty")
+
+// wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
+// stops the node from rejoining automatically, which would discard those shards.
+func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
+	return f.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 && !f.joiner.leaving.Swap(true)
+}
+
+// logLosses logs the losses that have been added or acknowledged between before and current.
+func (f *catalogWatcher) logLosses(before, current []topology.Loss) {
+	for _, loss := range current {
+		if !slices.Contains(before, loss) {
+			f.opts.Logger.Error("data lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
+				"shards", loss.Shards, "keys", loss.Keys, "at", time.UnixMilli(loss.At).Format(time.RFC3339),
+				"action", fmt.Sprintf("check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
+		}
+	}
+	for _, loss := range before {
+		if !slices.Contains(current, loss) {
+			f.opts.Logger.Warn("data loss acknowledged", "id", loss.ID)
+		}
+	}
 }

@@ -1,0 +1,289 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// joinRetryInterval is how long a node whose join was accepted waits to receive the catalog before it retries.
+const joinRetryInterval = 3 * time.Second
+
+// clusterGoneTimeout is how long a node without any of a cluster's data waits for one of its members before giving up
+// on it. It is longer than gossip may mistake a busy node for a failed one.
+const clusterGoneTimeout = 5 * time.Second
+
+// errClusterGone means that no remaining node knows the cluster that this node was joining.
+var errClusterGone = errors.New("the cluster no longer exists")
+
+// joiner makes this node a member of a cluster, and makes it rejoin when the catalog no longer knows it.
+type joiner struct {
+	opts      *Options
+	self      *localNode
+	tasks     *taskGroup
+	store     *store
+	net       *network
+	raft      *raftGroup
+	lease     *leaseHolder
+	proposer  *proposer
+	data      *localData
+	discovery *discovery
+	recoverer *recoverer
+
+	progress func(what string) // reports what the node is waiting for
+	previous previousRun
+	// leaving prevents the node from rejoining automatically.
+	leaving atomic.Bool
+}
+
+// joinOrBootstrap makes this node a member of a cluster, bootstrapping one if necessary.
+func (j *joiner) joinOrBootstrap(ctx, background context.Context) error {
+	for {
+		bootstrap, err := j.discovery.run(ctx, background)
+		if err != nil {
+			return err
+		}
+		if j.opts.Prepare != nil {
+			if j.data.restored, err = j.opts.Prepare(ctx, j.data.initialEpochs(bootstrap)); err != nil {
+				return err
+			}
+		}
+		if j.raft.runner() == nil {
+			if err := j.raft.start(bootstrap); err != nil {
+				return err
+			}
+		}
+		if err := j.register(ctx, bootstrap); !errors.Is(err, errClusterGone) {
+			return err
+		}
+		if err := j.raft.discard(); err != nil {
+			return err
+		}
+		j.net.joining.Store(nil)
+		if j.data.isOrphan() {
+			j.net.joining.Store(&j.self.id.Cluster)
+		}
+		j.net.gossip.ResetClusterID()
+	}
+}
+
+// register adds this node to the catalog, and waits until the local catalog state includes it. It returns
+// errClusterGone if that has become impossible and the node is free to join another cluster.
+func (j *joiner) register(ctx context.Context, bootstrap bool) error {
+	var accepted time.Time
+	seen := time.Now() // when a member of the cluster was last seen
+	for {
+		if j.net.recoveredClusterNode() != nil {
+			j.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
+			return errClusterGone
+		}
+		if _, hasCluster := j.net.aliveNodes(); hasCluster || bootstrap {
+			seen = time.Now()
+		} else if id, _ := j.store.cluster(); id == "" && time.Since(seen) > clusterGoneTimeout && !j.data.isOrphan() {
+			return errClusterGone
+		}
+		if m, ok := j.store.selfMember(); ok && m.Incarnation == j.self.incarnation {
+			return nil
+		}
+		progress := "join accepted: waiting to receive the catalog"
+		if bootstrap {
+			progress = "bootstrapping cluster " + j.opts.Cluster
+		}
+		if accepted.IsZero() || time.Since(accepted) > joinRetryInterval {
+			var refusal catalog.Refusal
+			switch err := j.tryRegister(ctx, bootstrap, j.opts.Settings); {
+			case err == nil:
+				accepted = time.Now()
+			case errors.Is(err, catalog.NameTaken):
+				return j.newNameTakenError()
+			case errors.Is(err, catalog.DataAbandoned):
+				if err := j.moveDataAside(); err != nil {
+					return err
+				}
+				continue
+			case errors.Is(err, errTruncate):
+				return err
+			case errors.Is(err, catalog.TruncationRequired):
+				continue
+			case errors.Is(err, catalog.AwaitingPeers):
+				progress = "this machine has rebooted: waiting to learn whether the other nodes also lost power"
+			case errors.Is(err, catalog.UnclaimedShards):
+				progress = "this node received shards just before it stopped: searching for them on disk"
+			case errors.Is(err, catalog.DiskMissing):
+				return j.data.diskMissingError()
+			case errors.Is(err, catalog.PreviousMayServe):
+				progress = "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
+			case errors.Is(err, catalog.FailoverPending):
+				progress = "waiting for this node's previous shards to fail over to a replica"
+			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
+				return fmt.Errorf("the cluster refused this node: %w", refusal)
+			case !bootstrap:
+				progress = j.joinProgress(err)
+			}
+		}
+		j.progress(progress)
+		r := j.raft.runner()
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("join cluster: %w", ctx.Err())
+		case <-r.Done():
+			if j.raft.successor(r) == r {
+				return fmt.Errorf("catalog stopped: %w", r.Err())
+			}
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+var errNoMemberReachable = errors.New("no member is reachable")
+
+// tryRegister makes one attempt to bootstrap or join. settings are the initial settings of a new cluster, or those that
+// an existing cluster must have.
+func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []string) error {
+	var searched []int
+	if !bootstrap {
+		searched = j.data.claimSwitchoverShards(ctx)
+	}
+	at := time.Now().UnixMilli()
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	if bootstrap {
+		if j.net.clusterID() != "" {
+			return nil // An earlier attempt has succeeded.
+		}
+		all := slices.Concat(settings, j.opts.extraSettings())
+		r, err := j.proposer.proposeLocally(ctx, catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, all...))
+		return errors.Join(err, r.Err())
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(time.Until(j.previous.exclusiveSince.Add(catalog.MinRestartTime * time.Millisecond))):
+	}
+	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at, settings...)
+	join.GetJoin().Ended = j.endedIncarnation()
+	catalog.AddStoredShards(join, j.data.storedShardsAfterSearch(searched))
+	if j.opts.Disk != nil {
+		j.opts.Disk.RestartInfo().AddTo(join)
+	}
+	if r, err := j.proposer.proposeOnce(ctx, join); err == nil {
+		return j.data.handleJoinResult(r)
+	}
+	last := errNoMemberReachable
+	members := j.net.gossip.Members()
+	newest := 0 // Skip nodes with fewer recoveries; they missed the latest one or are not part of it.
+	for _, m := range members {
+		newest = max(newest, m.Recovery.Count)
+	}
+	for _, m := range members {
+		if m.Status != membership.Alive || m.ClusterID == "" || m.ID == j.self.id.ID || m.Recovery.Count < newest {
+			continue
+		}
+		clusterID := m.CurrentClusterID()
+		j.net.joining.Store(&clusterID)
+		r, err := j.proposer.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
+		if err == nil {
+			return j.data.handleJoinResult(r)
+		}
+		last = err
+	}
+	return last
+}
+
+// joinProgress explains why the node is not a member yet.
+func (j *joiner) joinProgress(err error) string {
+	progress := j.raft.quorumProgress()
+	if j.data.isOrphan() {
+		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. If none remains, run `troupe cluster recover` to continue with this node's data", j.opts.Dir)
+	}
+	if progress == "" {
+		progress = "trying to join the cluster: " + err.Error()
+		if strings.Contains(progress, errNoLeader.Error()) {
+			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` against a surviving node"
+		}
+	}
+	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil && j.discovery.attempts.err() != nil {
+		progress += " (" + oneLineError(j.discovery.attempts.err()).Error() + ")"
+	}
+	return progress
+}
+
+// moveDataAside moves data that the cluster has abandoned out of the way, so that the node can join empty.
+func (j *joiner) moveDataAside() error {
+	path, err := j.opts.Disk.MoveAside()
+	if err != nil {
+		return fmt.Errorf("cannot move aside the outdated data in --dir %s: %w", j.opts.Dir, err)
+	}
+	j.opts.Logger.Warn("outdated data moved aside: the cluster continued without this node", "dir", path)
+	j.progress("this node's data is outdated and was moved to " + path)
+	return nil
+}
+
+// awaitLease waits until this node has been granted its first lease.
+func (j *joiner) awaitLease(ctx context.Context) error {
+	for {
+		r := j.raft.runner()
+		select {
+		case <-j.lease.granted:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("wait for catalog leader: %w", ctx.Err())
+		case <-r.Done():
+			if j.raft.successor(r) == r {
+				return fmt.Errorf("catalog stopped: %w", r.Err())
+			}
+		case <-time.After(pollInterval):
+			j.progress(j.raft.quorumProgress())
+		}
+	}
+}
+
+// rejoin tries to join again when the catalog may no longer know this member or its incarnation.
+func (j *joiner) rejoin() {
+	if j.leaving.Load() {
+		return
+	}
+	err := error(nil)
+	if to := j.net.recoveredClusterNode(); to != nil {
+		err = j.recoverer.joinRecoveredCluster(j.tasks.ctx, to)
+	} else {
+		err = j.tryRegister(j.tasks.ctx, false, nil)
+	}
+	switch {
+	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable): // already logged by logQuorumChange
+	case errors.Is(err, catalog.DataAbandoned):
+		if !j.leaving.Swap(true) {
+			j.opts.Logger.Error(errRemoved.Error())
+		}
+	case errors.Is(err, catalog.StaleIncarnation) && j.awaitSuperseded(): // logged by catalogWatcher
+	case errors.Is(err, catalog.StaleIncarnation):
+		j.opts.Logger.Error("this process was superseded: it was failed over while unreachable, or another process is using the same --name or --dir", "node", j.opts.Name)
+	case errors.Is(err, catalog.NameTaken):
+		j.opts.Logger.Error("another process has replaced this node: each node needs its own --name and --dir", "node", j.opts.Name)
+	default:
+		j.opts.Logger.Warn("cannot rejoin the cluster", "error", oneLineError(err))
+	}
+}
+
+// supersededWait is how long a refused node waits for the catalog entry that explains the refusal.
+const supersededWait = 2 * time.Second
+
+// awaitSuperseded is like store.superseded, but waits briefly, because a refusal can arrive before the entry that
+// caused it.
+func (j *joiner) awaitSuperseded() bool {
+	for deadline := time.Now().Add(supersededWait); !j.store.superseded(j.self.incarnation); time.Sleep(supersededWait / 200) {
+		if j.tasks.ctx.Err() != nil || time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}

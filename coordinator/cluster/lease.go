@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// leaseHolder holds this node's lease, which the leader's heartbeat acknowledgements renew.
+type leaseHolder struct {
+	opts *Options
+	self *localNode
+
+	mu      sync.Mutex
+	state   catalog.Lease
+	lastSeq uint64       // sequence number of the last heartbeat sent
+	renew   *time.Ticker // fires when the next heartbeat is due
+
+	grantOnce sync.Once
+	granted   chan struct{} // closed when the first lease is granted
+	// rejoinNeeded is signaled when the leader does not know this incarnation.
+	rejoinNeeded chan struct{}
+}
+
+// leaseNow returns the time on the lease clock, in milliseconds.
+func leaseNow() int64 { return clock.Now().Milliseconds() }
+
+// valid reports whether this node may serve.
+func (h *leaseHolder) valid() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.state.Valid(leaseNow())
+}
+
+// expired reports whether this node had a lease that has run out.
+func (h *leaseHolder) expired() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	until, ok := h.state.Until()
+	return ok && leaseNow() > until
+}
+
+// longExpired reports whether this node has been without a lease for so long that it may have been removed from
+// the Raft group, in which case it would never learn who the leader is.
+func (h *leaseHolder) longExpired() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	until, ok := h.state.Until()
+	return ok && leaseNow() > until+joinRetryInterval.Milliseconds()
+}
+
+// sent records that the heartbeat with the given sequence number is about to be sent.
+func (h *leaseHolder) sent(seq uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.state.Sent(seq, leaseNow())
+	h.lastSeq = seq
+}
+
+func (h *leaseHolder) handleAck(from transport.From, payload []byte) {
+	a, err := parseHeartbeatAck(payload)
+	if err != nil {
+		h.opts.Logger.Warn("invalid heartbeat response", "from", from.Address, "error", err)
+		return
+	}
+	h.applyAck(a)
+}
+
+func (h *leaseHolder) applyAck(a heartbeatAck) {
+	if a.response == catalog.UnknownIncarnation {
+		select {
+		case h.rejoinNeeded <- struct{}{}:
+		default:
+		}
+		return
+	}
+	h.mu.Lock()
+	h.state.Acked(a.seq, a.epoch)
+	if a.seq == h.lastSeq {
+		// Nodes that are acknowledged together send their next heartbeats together. See batchDelay.
+		h.renew.Reset(heartbeatInterval)
+	}
+	h.mu.Unlock()
+	h.publish()
+	h.grantOnce.Do(func() { close(h.granted) })
+}
+
+// setAppliedEpoch records in the lease that the node's shards reflect the catalog up to epoch.
+func (h *leaseHolder) setAppliedEpoch(epoch uint64) {
+	h.mu.Lock()
+	h.state.Applied(epoch)
+	h.mu.Unlock()
+	h.publish()
+}
+
+// publish calls the LeaseChanged hook with the lease's expiry, or 0 if there is no lease. It holds h.mu during
+// the call, so that the last call always reflects the latest state.
+func (h *leaseHolder) publish() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	until, ok := h.state.Until()
+	if !ok {
+		until = 0
+	}
+	if hooks := h.self.hooks.Load(); hooks != nil {
+		hooks.LeaseChanged(time.Duration(until) * time.Millisecond)
+	}
+}

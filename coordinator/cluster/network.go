@@ -1,0 +1,235 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// network connects this node to the others. It owns the control port and gossip, and knows the nodes' addresses and
+// which of them are alive.
+type network struct {
+	opts  *Options
+	self  *localNode
+	store *store
+
+	transport *transport.Transport   // nil until startTransport
+	gossip    *membership.Membership // nil until startGossip
+	nodes     addressBook
+	// joining is the ID of the cluster that this node is trying to join.
+	joining atomic.Pointer[string]
+}
+
+// clusterID returns the ID of the cluster that this node belongs to or is trying to join, or "" if there is none.
+func (n *network) clusterID() (id string) {
+	id, _ = n.store.cluster()
+	if to := n.joining.Load(); id == "" && to != nil {
+		return *to
+	}
+	return id
+}
+
+// startTransport opens the control port, which is either the configured port or the first free one in the default
+// range.
+func (n *network) startTransport() error {
+	first, tries := n.opts.ActorPort, 1
+	if first == 0 {
+		first, tries = firstActorPort, actorPortSpan
+	}
+	id := n.self.id.ID
+	for port := first; port < first+tries; port++ {
+		// Check the port first, because Proto.Actor is slow to report that it is in use.
+		l, err := net.Listen("tcp", net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)))
+		if err == nil {
+			l.Close()
+			n.transport, err = transport.Start(n.opts.System, transport.Config{
+				Bind: n.opts.Bind, Port: port, Advertise: n.opts.Host, ClusterID: n.clusterID,
+				Self:  func() (string, uint64) { return id, n.self.incarnation },
+				Epoch: n.store.epoch, Secret: n.opts.Secret, TLS: n.opts.TLS, Logger: n.opts.Logger,
+			})
+		}
+		switch {
+		case err == nil:
+			return nil
+		case !errors.Is(err, syscall.EADDRINUSE):
+			return fmt.Errorf("listen for control messages on %s: %w", net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)), err)
+		}
+	}
+	if tries == 1 {
+		return fmt.Errorf("port %d is in use: choose another with --actor-port", first)
+	}
+	return fmt.Errorf("no free port in the range %d to %d: choose one with --actor-port", first, first+tries-1)
+}
+
+// startGossip starts gossip. origin is the original ID of this node's cluster, or "" if it has none.
+func (n *network) startGossip(origin string) (err error) {
+	n.gossip, err = membership.Start(membership.Config{
+		Name: n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort, Advertise: n.opts.Host,
+		Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
+		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
+		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone, Witness: n.opts.Witness, Isolated: n.opts.Isolated,
+		Logger: n.opts.Logger, OnChange: func(all []membership.Member) {
+			n.nodes.update(all)
+			n.store.wake()
+		},
+	})
+	switch {
+	case err == nil:
+		return nil
+	case strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) && n.opts.GossipPort != 0:
+		// Serf preserves only the error's text.
+		return fmt.Errorf("port %d is in use: choose another with --gossip-port", n.opts.GossipPort)
+	}
+	return fmt.Errorf("listen for gossip (--gossip-port): %w", err)
+}
+
+// actorAddr returns a member's control address. It prefers gossip after a restart, because the catalog may still have
+// the previous incarnation's address.
+func (n *network) actorAddr(m *topology.Member) string {
+	host, port := m.Host, m.ActorPort
+	if node, ok := n.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
+		port = node.ActorPort
+		if net.ParseIP(host) != nil {
+			host = node.Addr
+		}
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+// raftAddr returns the control address for a Raft ID, or "" if it is unknown.
+func (n *network) raftAddr(id uint64) (addr string) {
+	if id == 0 {
+		return ""
+	}
+	n.store.read(func(s *catalog.State) {
+		if m := s.ByRaftID(id); m != nil {
+			addr = n.actorAddr(&m.Member)
+		}
+	})
+	if addr == "" {
+		addr = n.nodes.raftAddr(id)
+	}
+	return addr
+}
+
+// memberAddrs returns the other members' gossip addresses according to the catalog, because gossip may have forgotten
+// some.
+func (n *network) memberAddrs() (addrs []string) {
+	if d := n.store.topology(); d != nil {
+		for i := range d.Members {
+			m := &d.Members[i]
+			if m.Number != d.Self {
+				addrs = append(addrs, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
+			}
+		}
+	}
+	return addrs
+}
+
+// selfMember returns this node's description for a bootstrap or join entry.
+func (n *network) selfMember() catalog.Member {
+	capabilities := topology.Capabilities{Commands: n.opts.Commands, Witness: n.opts.Witness}
+	if n.opts.Disk != nil {
+		capabilities.DiskID = n.opts.Disk.ID()
+	}
+	return catalog.Member{RaftID: n.self.id.RaftID, Member: topology.Member{
+		ID: n.self.id.ID, Name: n.opts.Name, Zone: n.opts.Zone, Host: n.opts.Host, Incarnation: n.self.incarnation, Capabilities: capabilities,
+		ClientPort: n.opts.ClientPort, Endpoints: n.opts.Endpoints, GossipPort: n.gossip.Self().GossipPort,
+		ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort,
+	}}
+}
+
+// aliveNodes returns the sorted names of the live nodes, including this one, and whether any of them belongs to a
+// cluster.
+func (n *network) aliveNodes() (names []string, hasCluster bool) {
+	for _, m := range n.gossip.Members() {
+		if m.Status == membership.Alive {
+			names = append(names, m.Name)
+			hasCluster = hasCluster || m.ClusterID != ""
+		}
+	}
+	slices.Sort(names)
+	return names, hasCluster
+}
+
+// unresponsiveMembers lists the members that gossip does not consider alive.
+func (n *network) unresponsiveMembers() string {
+	var names []string
+	n.store.read(func(s *catalog.State) {
+		for _, m := range s.Members() {
+			if m.ID != n.self.id.ID && !n.nodes.alive(m.ID) {
+				names = append(names, describe(&m.Member))
+			}
+		}
+	})
+	return strings.Join(names, ", ")
+}
+
+// isPresent reports whether a member is alive and still has its data. A member that has restarted has its data only if
+// it uses a disk.
+func (n *network) isPresent(m *catalog.Member) bool {
+	node, ok := n.nodes.lookup(m.ID)
+	return m.ID == n.self.id.ID || ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
+}
+
+// recoveredClusterNode returns a live node of a newer cluster that was recovered from this node's, or nil if there is
+// none.
+func (n *network) recoveredClusterNode() (found *membership.Member) {
+	origin, recoveries := "", 0
+	n.store.read(func(s *catalog.State) { origin, recoveries = s.Origin() })
+	if origin == "" {
+		return nil
+	}
+	for _, m := range n.gossip.Members() {
+		if m.Status == membership.Alive && m.ClusterID == origin && m.Recovery.Count > recoveries {
+			found, recoveries = &m, m.Recovery.Count
+		}
+	}
+	return found
+}
+
+// hasSurvivor reports whether gossip sees the current incarnation of any data node alive. Such a node may be marked
+// down only because the catalog had no leader, and may have acknowledged writes after the last recovery point.
+func (n *network) hasSurvivor(s *catalog.State) bool {
+	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
+		node, ok := n.nodes.lookup(m.ID)
+		return ok && !m.Witness && node.Status == membership.Alive && node.Incarnation == m.Incarnation
+	})
+}
+
+// restartedWithoutState reports whether a member has restarted without any record of the cluster.
+func (n *network) restartedWithoutState(m *catalog.Member) bool {
+	node, ok := n.nodes.lookup(m.ID)
+	return ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation && node.ClusterID == ""
+}
+
+// isRunning reports whether the given incarnation responds at addr.
+func (n *network) isRunning(ctx context.Context, addr string, incarnation uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
+	defer cancel()
+	b, err := n.transport.Request(ctx, addr, kindCheckName, nil)
+	d := decoder{b: b}
+	return err == nil && d.uint() == incarnation
+}
+
+// handleCheckName responds to a query from isRunning.
+func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]byte, error) {
+	return binary.AppendUvarint(nil, n.self.incarnation), nil
+}
+
+// describe returns a member's name and gossip address, for messages.
+func describe(m *topology.Member) string {
+	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
+}

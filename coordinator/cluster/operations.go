@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// Propose submits an entry to the catalog's leader and returns its result. It retries until ctx is done, which is safe
+// because each entry names the state that it applies to. A refusal is returned as an error.
+func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+	return c.proposer.propose(ctx, e)
+}
+
+// Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
+// lost.
+func (c *Cluster) Recover(ctx context.Context) error { return c.recoverer.run(ctx) }
+
+// Drain starts moving all of member n's shards to other members.
+func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
+	m, err := c.store.memberID(n)
+	if err != nil {
+		return err
+	}
+	_, err = c.Propose(ctx, catalog.NewLeaving(m, time.Now().UnixMilli()))
+	return err
+}
+
+// Remove removes a member that is down from the cluster. Its shards fail over to a replica if there is one, and
+// otherwise restart empty on other members.
+func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
+	id, err := c.store.memberID(n)
+	if err != nil {
+		return err
+	}
+	for {
+		var e *catalog.Entry
+		c.store.read(func(s *catalog.State) {
+			c.reports.withLoads(func(loads *catalog.Loads) {
+				e, err = s.NewRemove(id, loads.Keys(s, n), time.Now().UnixMilli())
+			})
+		})
+		if err == nil {
+			_, err = c.Propose(ctx, e)
+		}
+		switch {
+		case errors.Is(err, catalog.UnknownMember):
+			return nil // An earlier attempt of this proposal succeeded.
+		case !errors.Is(err, catalog.StalePlan):
+			return err
+		}
+		select { // This node's catalog state may be behind.
+		case <-ctx.Done():
+			return err
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// errReducesReplication refuses a move. See catalog.State.MoveReducesReplication.
+var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry when `troupe cluster status` shows that its replicas are in sync")
+
+// Move starts moving a shard. If the target has just joined, it waits a few seconds for the target's replicas to be in
+// sync.
+func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber) error {
+	id, err := c.store.memberID(to)
+	if err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(pollInterval) {
+		var e *catalog.Entry
+		c.store.read(func(s *catalog.State) { e, err = newMove(s, shard, id) })
+		if err == nil {
+			_, err = c.Propose(ctx, e)
+		}
+		if !errors.Is(err, errReducesReplication) || ctx.Err() != nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// newMove returns the entry that starts moving a shard to the member with the given ID.
+func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
+	if shard < 0 || shard >= s.Shards() {
+		return nil, catalog.UnknownShard
+	}
+	a := s.Assignment(shard)
+	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
+		return nil, errReducesReplication
+	}
+	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
+}
+
+// EndMove commits or aborts a move. It returns nil once the catalog has applied the decision.
+func (c *Cluster) EndMove(ctx context.Context, shard int, move uint64, commit bool) error {
+	e := catalog.NewMoveAbort(shard, move)
+	if commit {
+		e = catalog.NewMoveCommit(shard, move)
+	}
+	_, err := c.Propose(ctx, e)
+	return err
+}
+
+// Rebalance asks the leader to balance the shards now, without the usual delay after a membership change. It returns
+// the number of moves in the current plan.
+func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
+	r, _ := c.Report(ctx) // An unresponsive leader is detected below.
+	moves = len(r.Plan)
+	if c.raft.status().IsLeader {
+		c.leader.rebalanceRequested.Store(true)
+		return moves, nil
+	}
+	addr := c.raft.leaderAddr()
+	if addr == "" {
+		return 0, errNoLeader
+	}
+	_, err = c.net.transport.Request(ctx, addr, kindRebalance, nil)
+	return moves, err
+}
+
+// SetSettings changes cluster-wide settings, given as name-value pairs.
+func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
+	_, err := c.Propose(ctx, catalog.NewSettings(pairs...))
+	return err
+}
+
+// SwapSettings applies the settings in after if the cluster currently has those in before, and reports whether it did.
+// Both hold name-value pairs.
+func (c *Cluster) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
+	if _, err = c.Propose(ctx, catalog.NewSettingsSwap(before, after)); errors.Is(err, catalog.StaleEpoch) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// LoadScript stores a script in the catalog.
+func (c *Cluster) LoadScript(ctx context.Context, body []byte) error {
+	_, err := c.Propose(ctx, catalog.NewScriptLoad(body))
+	return err
+}
+
+// FlushScripts removes all scripts from the catalog, and returns the resulting catalog epoch.
+func (c *Cluster) FlushScripts(ctx context.Context) (epoch uint64, err error) {
+	r, err := c.Propose(ctx, catalog.NewScriptFlush())
+	return r.Epoch, err
+}
+
+// AcknowledgeLoss stops the reporting of all data losses up to and including the given ID.
+func (c *Cluster) AcknowledgeLoss(ctx context.Context, through uint64) error {
+	_, err := c.Propose(ctx, catalog.NewAcknowledgeLoss(through))
+	return err
+}

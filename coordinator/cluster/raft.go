@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/consensus/runner"
+)
+
+// raftGroup runs this node's instance of the catalog's Raft group, which applies entries to the store. It replaces the
+// instance when the node discards its log or the cluster is recovered.
+type raftGroup struct {
+	opts  *Options
+	self  *localNode
+	store *store
+	net   *network
+
+	current atomic.Pointer[runner.Runner] // nil while Raft is not running
+	// replacing is held while this node recovers the cluster or joins a recovered one.
+	replacing sync.Mutex
+}
+
+func (g *raftGroup) start(bootstrap bool) error {
+	id := g.self.id.RaftID
+	r, err := runner.Start(runner.Config{
+		Log: g.self.dir.log, Bootstrap: bootstrap,
+		Node: consensus.Config{
+			ID: id, Machine: g.store, Seed: g.self.incarnation,
+			Warn: func(format string, args ...any) { g.opts.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
+			Info: func(format string, args ...any) { g.opts.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
+		},
+		Send:    func(to uint64, msg []byte) { g.send(id, to, msg) },
+		Observe: g.store.setStatus,
+	})
+	if err != nil {
+		return fmt.Errorf("start catalog: %w", err)
+	}
+	g.store.initStatus(r.Status())
+	g.current.Store(r)
+	return nil
+}
+
+// runner returns the node's Raft runner, or nil if it has not been started.
+func (g *raftGroup) runner() *runner.Runner { return g.current.Load() }
+
+// status returns the Raft status, or the zero value if Raft is not running. Other nodes may send requests before it is.
+func (g *raftGroup) status() consensus.Status {
+	if r := g.runner(); r != nil {
+		return r.Status()
+	}
+	return consensus.Status{}
+}
+
+// replace installs the runner of a group that was forced into existence.
+func (g *raftGroup) replace(r *runner.Runner) {
+	g.store.setStatus(r.Status())
+	g.current.Store(r)
+}
+
+// successor returns the node's Raft runner after r has stopped. It waits for any recovery in progress, which replaces
+// the runner. If nothing replaced r, it returns r.
+func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
+	g.replacing.Lock()
+	defer g.replacing.Unlock()
+	if current := g.runner(); current != nil {
+		return current
+	}
+	return r
+}
+
+// resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. It
+// discards a log that contains no cluster, which means that the node stopped before it became a member.
+func (g *raftGroup) resume(ctx context.Context) error {
+	if len(g.self.dir.log.Groups()) == 0 {
+		return nil
+	}
+	if err := g.start(false); err != nil {
+		return err
+	}
+	r := g.runner()
+	commit := r.Status().Commit
+	for st := r.Status(); st.Applied < commit || isSoleVoter(&st) && !st.Settled; st = r.Status() {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("replay catalog log: %w", ctx.Err())
+		case <-r.Done():
+			return fmt.Errorf("catalog log in --dir %s: %w", g.opts.Dir, r.Err())
+		case <-time.After(fastPollInterval):
+		}
+	}
+	id, name := g.store.cluster()
+	if id != "" && name != g.opts.Cluster {
+		return fmt.Errorf("--dir %s belongs to cluster %q: use --cluster %[2]s, or a different --dir for cluster %q",
+			g.opts.Dir, name, g.opts.Cluster)
+	}
+	if id != "" && g.opts.Isolated && len(g.store.topology().Members) > 1 {
+		return fmt.Errorf("--dir %s belongs to a multi-node cluster: remove --isolated, or use a different --dir", g.opts.Dir)
+	}
+	if id != "" {
+		return nil
+	}
+	return g.discard()
+}
+
+// discard stops Raft and discards its log, when the node cannot join the cluster that the log was for. The next log
+// gets a new Raft ID.
+func (g *raftGroup) discard() error {
+	g.runner().Stop()
+	g.current.Store(nil)
+	g.store.reset()
+	renewed, err := g.self.dir.resetLog(g.self.id)
+	g.self.id.RaftID = renewed.RaftID // Other goroutines may be reading the remaining fields.
+	return err
+}
+
+// isSoleVoter reports whether this node is the only voter, in which case its whole log commits as soon as it becomes
+// leader.
+func isSoleVoter(st *consensus.Status) bool {
+	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
+}
+
+// leaderAddr returns the control address of the catalog's leader, or "" if the leader is unknown or is this node.
+func (g *raftGroup) leaderAddr() string {
+	if st := g.status(); !st.IsLeader {
+		return g.net.raftAddr(st.Leader)
+	}
+	return ""
+}
+
+func (g *raftGroup) send(from, to uint64, msg []byte) {
+	if addr := g.net.raftAddr(to); addr != "" {
+		g.net.transport.Send(addr, kindRaft, raftMessage(from, to, msg))
+	}
+}
+
+func (g *raftGroup) handleMessage(from transport.From, payload []byte) {
+	sender, to, msg, err := parseRaft(payload)
+	if err != nil {
+		g.opts.Logger.Warn("invalid raft message", "from", from.Address, "error", err)
+		return
+	}
+	g.net.nodes.setRaftAddr(sender, from.Address)
+	if r := g.runner(); r != nil && to == r.Status().ID {
+		r.Step(append([]byte(nil), msg...))
+	}
+}
+
+// readIndexTimeout is how long a starting node waits for a catalog leader on each join attempt. A node that has been
+// removed never finds one.
+const readIndexTimeout = time.Second
+
+// catchUp waits until this node has applied all committed catalog entries, and reports whether it succeeded.
+func (g *raftGroup) catchUp(ctx context.Context) bool {
+	read := func(timeout time.Duration) bool {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return g.runner().ReadIndex(ctx) == nil
+	}
+	return read(readIndexTimeout) || g.status().Leader != 0 && read(proposeTimeout)
+}
+
+// neededForQuorum reports whether the catalog would stall if this node stopped now.
+func (g *raftGroup) neededForQuorum() bool {
+	st := g.status()
+	others := 0
+	for _, id := range st.Conf.Voters {
+		if id != g.self.id.RaftID {
+			others++
+		}
+	}
+	return st.IsLeader || others <= len(st.Conf.Voters)/2 || g.leaderAddr() == ""
+}
+
+// quorumProgress describes the nodes that the catalog needs in order to elect a leader. It returns "" if there is a
+// leader or this node does not know the voters.
+func (g *raftGroup) quorumProgress() string {
+	st, present := g.store.raftStatus(), []string{}
+	if id, _ := g.store.cluster(); st.Leader != 0 || len(st.Conf.Voters) == 0 || id == "" {
+		return ""
+	}
+	var absent []string
+	g.store.read(func(s *catalog.State) {
+		for _, id := range st.Conf.Voters {
+			m := s.ByRaftID(id)
+			switch {
+			case m == nil:
+				absent = append(absent, "a node that has left")
+			case g.net.restartedWithoutState(m):
+				absent = append(absent, m.Name+", which was restarted without its --dir")
+			case m.ID == g.self.id.ID || g.net.nodes.alive(m.ID):
+				present = append(present, m.Name)
+			default:
+				absent = append(absent, describe(&m.Member))
+			}
+		}
+	})
+	quorum := len(st.Conf.Voters)/2 + 1
+	if len(present) >= quorum {
+		progress := "waiting for a catalog leader to be elected"
+		// Other nodes may have a newer configuration that needs one of these.
+		if missing := g.net.unresponsiveMembers(); missing != "" {
+			progress += "; the election may need " + missing
+		}
+		return progress
+	}
+	slices.Sort(absent)
+	return fmt.Sprintf("the catalog needs %d of its %d voters, but %s missing: %s. If that is permanent, run `troupe cluster recover`",
+		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
+}
+
+func countWithVerb(n int) string {
+	if n == 1 {
+		return "one is"
+	}
+	return fmt.Sprintf("%d are", n)
+}
