@@ -113,7 +113,8 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 	}
 	c.joiner = &joiner{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
-		lease: c.lease, proposer: c.proposer, data: c.data, discovery: c.discovery, recoverer: c.recoverer, progress: progress,
+		lease: c.lease, proposer: c.proposer, data: c.data, discovery: c.discovery, recoverer: c.recoverer,
+		progress: progress,
 	}
 	c.heartbeats = &heartbeatSender{
 		opts: c.opts, self: c.self, tasks: c.tasks, net: c.net, raft: c.raft, lease: c.lease,

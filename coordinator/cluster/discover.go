@@ -40,7 +40,8 @@ func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err er
 			if errors.Is(err, auth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)
 			}
-			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)", d.opts.Dir, oneLineError(err))
+			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)",
+				d.opts.Dir, oneLineError(err))
 		}
 		return false, nil
 	}

@@ -49,7 +49,8 @@ func (ld *localData) storedShards() (all []topology.StoredShard) {
 // stopped. They would otherwise restart empty. It returns the shards that it searched for. The catalog refuses a node
 // that skips this step with catalog.UnclaimedShards.
 func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int) {
-	if ld.opts.Disk == nil || ld.self.hooks.Load() != nil || len(ld.opts.Disk.RestartInfo().ReplicaLogs) == 0 || !ld.raft.catchUp(ctx) {
+	if ld.opts.Disk == nil || ld.self.hooks.Load() != nil || len(ld.opts.Disk.RestartInfo().ReplicaLogs) == 0 ||
+		!ld.raft.catchUp(ctx) {
 		return nil
 	}
 	var all map[topology.IncarnationID]map[int]uint64
@@ -86,7 +87,9 @@ func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredSh
 
 // unclaimedShards returns the epochs of the shards that member n has just received by switchover but does not have in
 // stored, grouped by source incarnation.
-func unclaimedShards(s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard) map[topology.IncarnationID]map[int]uint64 {
+func unclaimedShards(
+	s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard,
+) map[topology.IncarnationID]map[int]uint64 {
 	all := map[topology.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
 		a := s.Assignment(i)

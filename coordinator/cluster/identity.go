@@ -96,7 +96,9 @@ func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	id, err := readIdentity(h.dir)
 	if err != nil {
-		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node", filepath.Join(h.dir, identityFile), err)
+		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node",
+			filepath.Join(h.dir, identityFile),
+			err)
 	}
 	if id.ID == "" && hasData {
 		return id, fmt.Errorf("--dir %s contains data, but its identity file %s is missing: restore the file, or use a different --dir",

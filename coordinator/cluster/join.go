@@ -161,7 +161,8 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 			return nil // An earlier attempt has succeeded.
 		}
 		all := slices.Concat(settings, j.opts.extraSettings())
-		r, err := j.proposer.proposeLocally(ctx, catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, all...))
+		r, err := j.proposer.proposeLocally(ctx,
+			catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, all...))
 		return errors.Join(err, r.Err())
 	}
 	select {
@@ -211,7 +212,8 @@ func (j *joiner) joinProgress(err error) string {
 			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` against a surviving node"
 		}
 	}
-	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil && j.discovery.attempts.err() != nil {
+	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil &&
+		j.discovery.attempts.err() != nil {
 		progress += " (" + oneLineError(j.discovery.attempts.err()).Error() + ")"
 	}
 	return progress
@@ -259,7 +261,8 @@ func (j *joiner) rejoin() {
 		err = j.tryRegister(j.tasks.ctx, false, nil)
 	}
 	switch {
-	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable): // already logged by logQuorumChange
+	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable):
+		// logQuorumChange has already logged it.
 	case errors.Is(err, catalog.DataAbandoned):
 		if !j.leaving.Swap(true) {
 			j.opts.Logger.Error(errRemoved.Error())
@@ -268,7 +271,8 @@ func (j *joiner) rejoin() {
 	case errors.Is(err, catalog.StaleIncarnation):
 		j.opts.Logger.Error("this process was superseded: it was failed over while unreachable, or another process is using the same --name or --dir", "node", j.opts.Name)
 	case errors.Is(err, catalog.NameTaken):
-		j.opts.Logger.Error("another process has replaced this node: each node needs its own --name and --dir", "node", j.opts.Name)
+		j.opts.Logger.Error("another process has replaced this node: each node needs its own --name and --dir",
+			"node", j.opts.Name)
 	default:
 		j.opts.Logger.Warn("cannot rejoin the cluster", "error", oneLineError(err))
 	}
@@ -280,7 +284,8 @@ const supersededWait = 2 * time.Second
 // awaitSuperseded is like store.superseded, but waits briefly, because a refusal can arrive before the entry that
 // caused it.
 func (j *joiner) awaitSuperseded() bool {
-	for deadline := time.Now().Add(supersededWait); !j.store.superseded(j.self.incarnation); time.Sleep(supersededWait / 200) {
+	deadline := time.Now().Add(supersededWait)
+	for ; !j.store.superseded(j.self.incarnation); time.Sleep(supersededWait / 200) {
 		if j.tasks.ctx.Err() != nil || time.Now().After(deadline) {
 			return false
 		}

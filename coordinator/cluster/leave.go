@@ -126,7 +126,8 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 		if l.c.lease.valid() {
 			leasedAt = time.Now()
 		}
-		if slices.ContainsFunc(l.c.store.topology().Assignments, func(p topology.Assignment) bool { return p.MoveTarget != 0 }) || l.c.ShardCount() == 0 {
+		moving := func(a topology.Assignment) bool { return a.MoveTarget != 0 }
+		if slices.ContainsFunc(l.c.store.topology().Assignments, moving) || l.c.ShardCount() == 0 {
 			movedAt = time.Now()
 		}
 		switch {

@@ -145,7 +145,8 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	h.seq = d.uint()
 	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.below(2) == 1}
 	for range d.below(catalog.MaxShards + 1) {
-		h.loads = append(h.loads, catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.count(), Load: d.count()})
+		h.loads = append(h.loads,
+			catalog.ShardLoad{Shard: d.below(catalog.MaxShards), Keys: d.count(), Load: d.count()})
 	}
 	h.moves = d.moves()
 	h.maxClusterVersion = uint32(d.below(1 << 16))
@@ -254,7 +255,9 @@ func parseReport(b []byte) (r Report, err error) {
 	}
 	r.Moves = d.moves()
 	for range d.below(catalog.MaxShards + 1) {
-		r.Plan = append(r.Plan, placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(), Reason: placement.Reason(d.below(1 << 8))})
+		r.Plan = append(r.Plan,
+			placement.Move{Shard: d.below(catalog.MaxShards), From: d.member(), To: d.member(),
+				Reason: placement.Reason(d.below(1 << 8))})
 	}
 	return r, d.finish()
 }

@@ -77,7 +77,8 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 	switch {
 	case existing.ID == "" || existing.Incarnation == joiner.GetIncarnation():
 		return nil
-	case existing.Incarnation == p.self.incarnation, !restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
+	case existing.Incarnation == p.self.incarnation,
+		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
 		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this node with a different --name", existing.Name, addr)

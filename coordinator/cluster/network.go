@@ -64,7 +64,8 @@ func (n *network) startTransport() error {
 		case err == nil:
 			return nil
 		case !errors.Is(err, syscall.EADDRINUSE):
-			return fmt.Errorf("listen for control messages on %s: %w", net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)), err)
+			return fmt.Errorf("listen for control messages on %s: %w",
+				net.JoinHostPort(n.opts.Bind, strconv.Itoa(port)), err)
 		}
 	}
 	if tries == 1 {
@@ -76,10 +77,11 @@ func (n *network) startTransport() error {
 // startGossip starts gossip. origin is the original ID of this node's cluster, or "" if it has none.
 func (n *network) startGossip(origin string) (err error) {
 	n.gossip, err = membership.Start(membership.Config{
-		Name: n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort, Advertise: n.opts.Host,
-		Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
+		Name: n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort,
+		Advertise: n.opts.Host, Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
-		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone, Witness: n.opts.Witness, Isolated: n.opts.Isolated,
+		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,
+		Witness: n.opts.Witness, Isolated: n.opts.Isolated,
 		Logger: n.opts.Logger, OnChange: func(all []membership.Member) {
 			n.nodes.update(all)
 			n.store.wake()
@@ -145,8 +147,9 @@ func (n *network) selfMember() catalog.Member {
 		capabilities.DiskID = n.opts.Disk.ID()
 	}
 	return catalog.Member{RaftID: n.self.id.RaftID, Member: topology.Member{
-		ID: n.self.id.ID, Name: n.opts.Name, Zone: n.opts.Zone, Host: n.opts.Host, Incarnation: n.self.incarnation, Capabilities: capabilities,
-		ClientPort: n.opts.ClientPort, Endpoints: n.opts.Endpoints, GossipPort: n.gossip.Self().GossipPort,
+		ID: n.self.id.ID, Name: n.opts.Name, Zone: n.opts.Zone, Host: n.opts.Host, Incarnation: n.self.incarnation,
+		Capabilities: capabilities,
+		ClientPort:   n.opts.ClientPort, Endpoints: n.opts.Endpoints, GossipPort: n.gossip.Self().GossipPort,
 		ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort,
 	}}
 }
@@ -181,7 +184,8 @@ func (n *network) unresponsiveMembers() string {
 // it uses a disk.
 func (n *network) isPresent(m *catalog.Member) bool {
 	node, ok := n.nodes.lookup(m.ID)
-	return m.ID == n.self.id.ID || ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
+	return m.ID == n.self.id.ID ||
+		ok && node.Status == membership.Alive && (node.Incarnation == m.Incarnation || m.DiskID != 0)
 }
 
 // recoveredClusterNode returns a live node of a newer cluster that was recovered from this node's, or nil if there is

@@ -88,7 +88,8 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 		return nil, catalog.UnknownShard
 	}
 	a := s.Assignment(shard)
-	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 && s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
+	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 &&
+		s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
 		return nil, errReducesReplication
 	}
 	return catalog.NewMoveBegin(shard, a.Epoch, id), nil

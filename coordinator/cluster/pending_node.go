@@ -20,8 +20,8 @@ func (w PendingNode) Topology() *topology.Topology {
 	me := w.c.net.selfMember().Member
 	me.Number = 1
 	d := &topology.Topology{
-		Slots: topology.EvenSlots(w.c.self.id.Shards), ClusterID: w.c.self.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
-		Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.self.id.Shards),
+		Slots: topology.EvenSlots(w.c.self.id.Shards), ClusterID: w.c.self.id.Cluster, ClusterName: w.c.opts.Cluster,
+		Self: me.Number, Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.self.id.Shards),
 	}
 	for _, k := range w.c.data.storedShards() {
 		if k.Shard < len(d.Assignments) {
@@ -34,7 +34,8 @@ func (w PendingNode) Topology() *topology.Topology {
 // Missing returns what Recover would abandon.
 func (w PendingNode) Missing() Missing {
 	if w.c.data.isOrphan() {
-		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.self.id.Shards - len(w.c.data.storedShards()), Keys: Unknown}
+		return Missing{Nodes: []string{"all other nodes"}, Shards: w.c.self.id.Shards - len(w.c.data.storedShards()),
+			Keys: Unknown}
 	}
 	return w.c.Missing()
 }

@@ -31,7 +31,8 @@ func (h *nodeDir) recordIncarnation(incarnation uint64) (ended uint64, err error
 	}
 	name := filepath.Join(h.dir, processFile)
 	current, previous := incarnationRecord{incarnation, clock.BootID()}, incarnationRecord{}
-	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &previous) == nil && previous.Boot == current.Boot && current.Boot != "" {
+	if b, err := os.ReadFile(name); err == nil && json.Unmarshal(b, &previous) == nil &&
+		previous.Boot == current.Boot && current.Boot != "" {
 		ended = previous.Incarnation
 	}
 	b, err := json.Marshal(current)

@@ -69,7 +69,9 @@ func (p *proposer) proposeOnce(ctx context.Context, e *catalog.Entry) (catalog.R
 	return p.proposeAt(ctx, addr, kindLeaderPropose, e)
 }
 
-func (p *proposer) proposeAt(ctx context.Context, addr string, kind transport.Kind, e *catalog.Entry) (catalog.Result, error) {
+func (p *proposer) proposeAt(
+	ctx context.Context, addr string, kind transport.Kind, e *catalog.Entry,
+) (catalog.Result, error) {
 	b, err := p.net.transport.Request(ctx, addr, kind, e.Encode())
 	if err != nil {
 		return catalog.Result{}, err
@@ -146,8 +148,8 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 		return nil, err
 	}
 	switch e.GetChange().(type) {
-	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
-		*troupev1.CatalogEntry_Failover, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
+	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down,
+		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_Failover, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
 		return nil, errMalformed // Only the leader itself may propose these.
 	}
 	isMember := false

@@ -102,7 +102,8 @@ func (g *raftGroup) resume(ctx context.Context) error {
 			g.opts.Dir, name, g.opts.Cluster)
 	}
 	if id != "" && g.opts.Isolated && len(g.store.topology().Members) > 1 {
-		return fmt.Errorf("--dir %s belongs to a multi-node cluster: remove --isolated, or use a different --dir", g.opts.Dir)
+		return fmt.Errorf("--dir %s belongs to a multi-node cluster: remove --isolated, or use a different --dir",
+			g.opts.Dir)
 	}
 	if id != "" {
 		return nil

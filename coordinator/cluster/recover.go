@@ -200,7 +200,8 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, to *membership.Me
 	defer rc.raft.replacing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
-	b, err := rc.net.transport.Request(ctx, net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort)), kindCheckMembership, nil)
+	addr := net.JoinHostPort(to.Addr, strconv.Itoa(to.ActorPort))
+	b, err := rc.net.transport.Request(ctx, addr, kindCheckMembership, nil)
 	if err != nil {
 		return err
 	}
@@ -247,7 +248,8 @@ func (rc *recoverer) rebuildCatalog() error {
 		return errNoCatalog
 	}
 	data, at := rc.data.storedShards(), time.Now().UnixMilli()
-	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at, slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
+	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at,
+		slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
 		rc.store.mutate(func(s *catalog.State) {
 			var next *catalog.State
@@ -261,6 +263,7 @@ func (rc *recoverer) rebuildCatalog() error {
 		return fmt.Errorf("cannot rebuild the catalog (%w): restart this node", err)
 	}
 	rc.raft.replace(r)
-	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(data), "total_shards", rc.self.id.Shards)
+	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(data),
+		"total_shards", rc.self.id.Shards)
 	return nil
 }

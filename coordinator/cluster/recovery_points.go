@@ -37,7 +37,9 @@ func (m RecoveryPoints) LeaderTopology() *topology.Topology {
 }
 
 // Send implements recovery.Cluster.
-func (m RecoveryPoints) Send(ctx context.Context, to *topology.Member, r recovery.Request) (a recovery.Response, err error) {
+func (m RecoveryPoints) Send(
+	ctx context.Context, to *topology.Member, r recovery.Request,
+) (a recovery.Response, err error) {
 	if to.ID == m.Cluster.store.self {
 		return m.handleLocally(ctx, r)
 	}

@@ -60,7 +60,10 @@ func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredSh
 // Unless ctx is done or this node stops, the outcome is settled when Switchover returns. After an error, the replica
 // has been dropped from the in-sync set, so a delayed entry cannot take effect. awaitEpoch must block until the node
 // has applied the topology up to the given epoch.
-func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool, awaitEpoch func(epoch uint64)) error {
+func (c *Cluster) Switchover(
+	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
+	awaitEpoch func(epoch uint64),
+) error {
 	err := c.proposeReplicaChange(ctx, to, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewSwitchover(me, ref, shards, temporary)
 	})
@@ -83,7 +86,10 @@ var errReplicaEnded = errors.New("the replica's incarnation has ended")
 
 // proposeReplicaChange proposes an entry about one of this node's replicas, and retries until the outcome is certain.
 // Each entry names the version of the in-sync set that it is based on, so duplicate and late entries have no effect.
-func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Replica, entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry) error {
+func (c *Cluster) proposeReplicaChange(
+	ctx context.Context, replica topology.Replica,
+	entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry,
+) error {
 	for {
 		var e *catalog.Entry
 		err, ended := errIncarnationEnded, false

@@ -189,7 +189,8 @@ func (rs *reports) view(st *consensus.Status) catalog.View {
 		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
 			s, ok := rs.heartbeats[m.ID]
 			// A node that is about to fail over must not be promoted, so its heartbeats do not count here.
-			return catalog.HeartbeatInfo{Age: leaseNow() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
+			ok = ok && s.incarnation == m.Incarnation && !s.stall.TimedOut
+			return catalog.HeartbeatInfo{Age: leaseNow() - s.at, MaxClusterVersion: s.maxClusterVersion}, ok
 		},
 	}
 }

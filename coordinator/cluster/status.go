@@ -58,6 +58,7 @@ func (c *Cluster) RejectionStats() RejectionStats {
 	gossip := c.net.gossip.Stats()
 	return RejectionStats{
 		GossipInput: gossip.BadInput, GossipNodes: gossip.Refused,
-		Control: c.net.transport.Refused(), ControlLost: c.net.transport.Dropped(), ControlPanic: c.net.transport.Panics(),
+		Control: c.net.transport.Refused(), ControlLost: c.net.transport.Dropped(),
+		ControlPanic: c.net.transport.Panics(),
 	}
 }

@@ -28,7 +28,9 @@ type store struct {
 }
 
 func newStore(self string) *store {
-	s := &store{self: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1)}
+	s := &store{
+		self: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1),
+	}
 	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
 	return s
 }

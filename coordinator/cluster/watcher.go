@@ -163,8 +163,10 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 			}
 		}
 		switch down := m.State == topology.Down; {
-		case down && was != topology.Down && shardCount(d, m.Number) == 0 && f.last != nil && shardCount(f.last, m.Number) > 0:
-			log.Warn("node down: its shards have been reassigned", "node", m.Name, "shards", shardCount(f.last, m.Number))
+		case down && was != topology.Down && shardCount(d, m.Number) == 0 && f.last != nil &&
+			shardCount(f.last, m.Number) > 0:
+			log.Warn("node down: its shards have been reassigned", "node", m.Name,
+				"shards", shardCount(f.last, m.Number))
 		case down && was != topology.Down && shardCount(d, m.Number) == 0:
 			log.Warn("node down: no shards affected", "node", m.Name)
 		case down && was != topology.Down && d.CanFailOver(m.Number):
@@ -174,7 +176,8 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 				"node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != topology.Down:
 			log.Warn("node down: its shards are unavailable until it returns or is removed",
-				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
+				"node", m.Name, "shards", shardCount(d, m.Number),
+				"action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
 		case !down && was == topology.Down:
 			log.Warn("node up", "node", m.Name)
 		}
@@ -245,7 +248,8 @@ var errRemoved = errors.New("this node was removed from the cluster: restart it 
 // wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
 // stops the node from rejoining automatically, which would discard those shards.
 func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
-	return f.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 && !f.joiner.leaving.Swap(true)
+	return f.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 &&
+		!f.joiner.leaving.Swap(true)
 }
 
 // logLosses logs the losses that have been added or acknowledged between before and current.
@@ -254,7 +258,8 @@ func (f *catalogWatcher) logLosses(before, current []topology.Loss) {
 		if !slices.Contains(before, loss) {
 			f.opts.Logger.Error("data lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,
 				"shards", loss.Shards, "keys", loss.Keys, "at", time.UnixMilli(loss.At).Format(time.RFC3339),
-				"action", fmt.Sprintf("check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
+				"action", fmt.Sprintf(
+					"check or restore the data, then run `troupe cluster acknowledge-loss %d`", loss.ID))
 		}
 	}
 	for _, loss := range before {

@@ -8,8 +8,8 @@ import (
 )
 
 // witness watches the data nodes from a node that votes but stores no data. In a cluster with two data nodes, either
-// can fail, because the witness and the other one form a majority. Once both are permanently gone, the witness's catalog
-// is useless.
+// can fail, because the witness and the other one form a majority. Once both are permanently gone, the witness's
+// catalog is useless.
 type witness struct {
 	opts  *Options
 	self  *localNode
