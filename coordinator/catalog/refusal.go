@@ -47,9 +47,11 @@ const (
 	AwaitingPeers
 	UnclaimedShards
 	UnknownLoss
+
+	numRefusals
 )
 
-var refusals = [...]string{
+var refusals = [numRefusals]string{
 	Accepted:           "accepted",
 	Replayed:           "entry was already applied",
 	Malformed:          "malformed entry",
@@ -93,7 +95,7 @@ var refusals = [...]string{
 }
 
 func (r Refusal) Error() string {
-	if int(r) < len(refusals) {
+	if r < numRefusals {
 		return "catalog: " + refusals[r]
 	}
 	return "catalog: refused"

@@ -39,7 +39,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has stored data") {
-			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
+			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "stored"), MoveID: assigned.SourceMoveID}})
 		}
 		return join
 	case 2:
@@ -400,12 +400,12 @@ func TestMachineReportsResults(t *testing.T) {
 }
 
 func TestEveryRefusalHasMessage(t *testing.T) {
-	for r := Accepted; r <= ReplicaRequired; r++ {
+	for r := range numRefusals {
 		if refusals[r] == "" {
 			t.Errorf("refusal %d has no message", r)
 		}
 	}
-	if got := Refusal(200).Error(); got != "catalog: refused" {
+	if got := numRefusals.Error(); got != "catalog: refused" {
 		t.Error(got)
 	}
 }

@@ -54,10 +54,10 @@ func parse(line string) (command string, a args) {
 	return command, a
 }
 
-func (a args) number(name string, otherwise uint64) uint64 {
+func (a args) number(name string, fallback uint64) uint64 {
 	v, ok := a.values[name]
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(v, 10, 64)
 	if err != nil {
@@ -94,9 +94,9 @@ func (a args) loads(s *State) *Loads {
 	return l
 }
 
-// storedShards parses kept=shard:epoch,shard:m7, where m7 means move 7.
+// storedShards parses stored=shard:epoch,shard:m7, where m7 means move 7.
 func (a args) storedShards() (stored []topology.StoredShard) {
-	for pair := range strings.SplitSeq(a.values["kept"], ",") {
+	for pair := range strings.SplitSeq(a.values["stored"], ",") {
 		var k topology.StoredShard
 		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.MoveID); n == 2 {
 			stored = append(stored, k)
@@ -123,14 +123,14 @@ func (p *transcript) member(a args) Member {
 func (p *transcript) entry(command string, a args) *Entry {
 	at := int64(a.number("at", 0))
 	shard := int(a.number("shard", 0))
-	who := p.s.ByID(id(a.arg(0)))
-	if who == nil {
-		who = &Member{Member: topology.Member{ID: id(a.arg(0))}}
+	current := p.s.ByID(id(a.arg(0)))
+	if current == nil {
+		current = &Member{Member: topology.Member{ID: id(a.arg(0))}}
 	}
-	subject := *who
-	subject.Incarnation = a.number("inc", who.Incarnation)
-	subject.livenessEpoch = a.number("turned", who.livenessEpoch)
-	subject.inSyncVersion = a.number("copied", who.inSyncVersion)
+	subject := *current
+	subject.Incarnation = a.number("inc", current.Incarnation)
+	subject.livenessEpoch = a.number("liveness-epoch", current.livenessEpoch)
+	subject.inSyncVersion = a.number("in-sync-version", current.inSyncVersion)
 	switch command {
 	case "bootstrap":
 		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
@@ -138,7 +138,7 @@ func (p *transcript) entry(command string, a args) *Entry {
 		return NewLead(a.number("term", 0))
 	case "join":
 		join := NewJoin(p.member(a), a.keys(), at)
-		join.GetJoin().Ended = a.number("ended", who.Incarnation)
+		join.GetJoin().Ended = a.number("ended", current.Incarnation)
 		AddStoredShards(join, a.storedShards())
 		return join
 	case "down":
@@ -146,39 +146,39 @@ func (p *transcript) entry(command string, a args) *Entry {
 	case "up":
 		return NewUp(&subject, a.number("term", p.s.Term()), at)
 	case "leaving":
-		return NewLeaving(who.ID, at)
+		return NewLeaving(current.ID, at)
 	case "stay":
-		return NewStay(who.ID, at)
+		return NewStay(current.ID, at)
 	case "left":
-		return NewLeft(who.ID)
-	case "begin":
-		return NewMoveBegin(shard, a.number("epoch", 1), who.ID)
-	case "commit":
+		return NewLeft(current.ID)
+	case "begin-move":
+		return NewMoveBegin(shard, a.number("epoch", 1), current.ID)
+	case "commit-move":
 		return NewMoveCommit(shard, a.number("move", p.moves[shard]))
-	case "abort":
+	case "abort-move":
 		return NewMoveAbort(shard, a.number("move", p.moves[shard]))
 	case "set":
 		return NewSettings(a.positional...)
-	case "load":
+	case "load-script":
 		return NewScriptLoad([]byte(a.arg(0)))
-	case "flush":
+	case "flush-scripts":
 		return NewScriptFlush()
 	case "balance":
 		return NewBalance(a.arg(0) == "off")
-	case "copy":
+	case "add-replica":
 		return NewReplicaAdd(&subject, p.incarnationRef(a), a.storedShards())
-	case "drop":
+	case "drop-replica":
 		return NewReplicaDrop(&subject, p.incarnationRef(a), false)
-	case "cover":
+	case "mark-replicated":
 		return NewMarkReplicated(&subject, a.storedShards())
-	case "take":
+	case "failover":
 		promoted := p.s.ByID(id(a.arg(1)))
 		return NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
-	case "rest":
-		return NewGracefulRestart(&subject, a.arg(1) == "over", at)
-	case "hand":
-		return NewSwitchover(&subject, p.incarnationRef(a), a.storedShards(), a.arg(2) == "lent")
-	case "nothing":
+	case "restart":
+		return NewGracefulRestart(&subject, a.arg(1) == "cancel", at)
+	case "switchover":
+		return NewSwitchover(&subject, p.incarnationRef(a), a.storedShards(), a.arg(2) == "temporary")
+	case "empty":
 		return &Entry{}
 	}
 	panic("unknown command " + command)
@@ -187,20 +187,20 @@ func (p *transcript) entry(command string, a args) *Entry {
 // incarnationRef returns the incarnation that the second argument names.
 func (p *transcript) incarnationRef(a args) IncarnationRef {
 	replica := p.s.ByID(id(a.arg(1)))
-	return IncarnationRef{replica.ID, a.number("by", replica.Incarnation)}
+	return IncarnationRef{replica.ID, a.number("replica-inc", replica.Incarnation)}
 }
 
 func (p *transcript) run(line string) string {
 	command, a := parse(line)
 	switch command {
-	case "before": // the prerequisite of a join
+	case "prerequisite": // of a join
 		v := View{At: int64(a.number("at", 0)), Loads: a.loads(p.s)}
-		if a.arg(1) == "silent" { // No member has sent a recent heartbeat.
+		if a.arg(1) == "no-heartbeats" { // No member has sent a recent heartbeat.
 			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
 		}
 		e := p.s.Prerequisite(p.entry("join", a), v)
 		if e == nil {
-			return "nothing"
+			return "none"
 		}
 		return p.apply(e)
 	case "show":
@@ -210,14 +210,14 @@ func (p *transcript) run(line string) string {
 	case "garbage":
 		p.index++
 		return result(p.s.Apply(p.index, []byte{0xff, 1, 2}))
-	case "forget":
+	case "remove":
 		e, err := p.s.NewRemove(id(a.arg(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
 			// The entry itself must be refused for the same reason.
 			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.arg(0)))}}}
 			return err.Error() + "; " + p.apply(e)
 		}
-		if a.arg(1) == "late" { // The plan omits a shard.
+		if a.arg(1) == "incomplete" { // The plan omits a shard.
 			e.GetRemove().Primaries = e.GetRemove().Primaries[1:]
 		}
 		return p.apply(e)
@@ -245,7 +245,7 @@ func result(r Result) string {
 	if err := r.Err(); err != nil {
 		return err.Error()
 	}
-	out := fmt.Sprint("same, epoch ", r.Epoch)
+	out := fmt.Sprint("unchanged, epoch ", r.Epoch)
 	if r.Changed {
 		out = fmt.Sprint("epoch ", r.Epoch)
 	}
@@ -265,7 +265,7 @@ func show(s *State) string {
 		fmt.Fprintf(&b, "member %d %s %s since %d inc %d raft %d host %s\n", m.Number, m.ID[:1], m.State, m.Since,
 			m.Incarnation, m.RaftID, m.Host)
 		if m.Restarting {
-			b.WriteString("  rests\n")
+			b.WriteString("  restarting\n")
 		}
 		for _, c := range m.InSync {
 			if c != (topology.Replica{}) {
@@ -290,7 +290,7 @@ func show(s *State) string {
 			fmt.Fprintf(&b, " promoted from incarnation %d", p.PromotedFrom)
 		}
 		if p.UnderReplicated {
-			b.WriteString(" bare")
+			b.WriteString(" under-replicated")
 		}
 		if p.PreferredPrimary != 0 {
 			fmt.Fprintf(&b, " preferred primary %d", p.PreferredPrimary)
@@ -329,11 +329,11 @@ func TestTranscripts(t *testing.T) {
 					line, rest, _ := strings.Cut(command, "\n")
 					comment, command = comment+line+"\n", rest
 				}
-				answer := p.run(strings.TrimSuffix(command, "\n----"))
-				if answer != want && !*rewrite {
-					t.Errorf("%s\n%s\nwant\n%s", command, answer, want)
+				output := p.run(strings.TrimSuffix(command, "\n----"))
+				if output != want && !*rewrite {
+					t.Errorf("%s\n%s\nwant\n%s", command, output, want)
 				}
-				got = append(got, comment+strings.TrimSuffix(command, "\n----")+"\n----\n"+answer)
+				got = append(got, comment+strings.TrimSuffix(command, "\n----")+"\n----\n"+output)
 			}
 			if *rewrite {
 				if err := os.WriteFile(file, []byte(strings.Join(got, "\n\n")+"\n"), 0o644); err != nil {
