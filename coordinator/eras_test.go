@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// thirdIs makes the third member of a peer rig up or down.
+// setThirdState marks the third member of a peer rig as up or down.
 func setThirdState(r *rig, state topology.State) {
 	r.change(func(d *topology.Topology) { d.Members[2].State = state })
 }

@@ -108,7 +108,7 @@ func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
 	return a
 }
 
-// sign notes in an answer whose it is.
+// stampResponse records the sending incarnation in a response.
 func stampResponse(a *engine.SagaResponse, from topology.IncarnationID) {
 	// A participant's own response is already stamped. Tick reads it concurrently, so it must not be written here.
 	if a.From != from {

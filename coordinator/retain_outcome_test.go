@@ -41,7 +41,7 @@ func (h *manualPort) ticks() uint32 {
 	return eras.Current() - first
 }
 
-// change makes the rig's node follow a changed directory.
+// change applies a topology that f has modified.
 func (r *rig) change(f func(*topology.Topology)) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)

@@ -237,5 +237,5 @@ func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	if shouldLog {
 		t.config.Logger.Warn("node unreachable on its control port: check that --actor-port is open", "address", p.addr)
 	}
-	t.config.Logger.Debug("control connection lost", "peer", p.addr, "why", err)
+	t.config.Logger.Debug("control connection lost", "peer", p.addr, "error", err)
 }

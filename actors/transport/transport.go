@@ -267,6 +267,6 @@ func (t *Transport) refuse(what, from string, err error) {
 	last := t.lastRefusalLog.Load()
 	if now-last >= int64(refusalLogInterval) && t.lastRefusalLog.CompareAndSwap(last, now) {
 		t.config.Logger.Warn("input refused on control port",
-			"what", what, "from", from, "why", err, "total", total)
+			"kind", what, "from", from, "error", err, "total", total)
 	}
 }

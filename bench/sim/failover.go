@@ -212,7 +212,7 @@ func (r *replica) Append(records []byte) {
 type survivorLink struct{ l *replicationLink }
 
 // Request implements failover.Link.
-func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failover.Message, ok bool) {
+func (h survivorLink) Request(s *failover.Message, merge bool) (answer failover.Message, ok bool) {
 	p, w, request, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
 		return answer, false
@@ -225,7 +225,7 @@ func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failov
 	}
 	late := false
 	needs := func() *replica {
-		dead := h.l.to.replicas[w.control.processes[request.Of]]
+		dead := h.l.to.replicas[w.control.processes[request.Failed]]
 		if dead.busy() {
 			dead.frozen, late = true, true
 		}
@@ -237,9 +237,9 @@ func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failov
 			w.Stats.LateSurvivors++
 		}
 		if dead := needs(); dead != nil {
-			a, agrees = failover.Respond(r.standby, dead, &request, inherits)
-			if agrees && inherits {
-				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d", r.at.number, request.Of, p.number, dead.position)
+			a, agrees = failover.Respond(r.standby, dead, &request, merge)
+			if agrees && merge {
+				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d", r.at.number, request.Failed, p.number, dead.position)
 				r.parts = append(r.parts, dead)
 			}
 		}

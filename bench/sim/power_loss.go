@@ -61,7 +61,7 @@ func (c *realCatalog) startRecoveryPoint() {
 	w, d := c.w, &c.w.control.topo
 	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool { return m.State == topology.Down })
-	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
+	m.request.Point = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
 		m.broadcast(recovery.StepProbe)
 	}
@@ -106,11 +106,11 @@ func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	case recovery.StepProbe:
 		m.broadcast(recovery.StepHold)
 	case recovery.StepHold:
-		m.request.Mark.Positions = positions
+		m.request.Point.Positions = positions
 		m.broadcast(recovery.StepSync)
 	default:
-		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Mark.Positions, began: m.began}
-		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Mark), nil)
+		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Point.Positions, began: m.began}
+		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Point), nil)
 	}
 }
 

@@ -8,23 +8,23 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog
-// has the last mark that all disks have (see coordinator/recovery). If all members are down and one of them has lost
-// its power, all logs are cut off there.
+// After a power failure, each node's log ends at a different point in time, so a transaction may survive in one log but
+// not in another. The catalog therefore stores the latest recovery point that is durable on all disks (see package
+// recovery). If all members are down and one of them has lost power, every log is truncated to that point.
 
 // RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
-	Number        uint64 // sequence number
-	LayoutVersion uint64 // see Topology.LayoutVersion
+	Number        uint64 `json:"number"`         // sequence number
+	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
 	// Empty if there is no valid recovery point. The slice is replaced rather than modified.
-	Positions []LogPosition
+	Positions []LogPosition `json:"positions"`
 }
 
 // LogPosition is the position of a recovery point in one incarnation's log.
 type LogPosition struct {
-	IncarnationID topology.IncarnationID
-	Position      uint64
-	BootID        uint64 // identifies the boot of the incarnation's machine, or 0 if unknown
+	IncarnationID topology.IncarnationID `json:"incarnation_id"`
+	Position      uint64                 `json:"position"`
+	BootID        uint64                 `json:"boot_id"` // identifies the boot of the incarnation's machine, or 0 if unknown
 }
 
 // PositionOf returns the recovery point's position in p's log, or the zero value if it has none.

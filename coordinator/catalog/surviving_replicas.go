@@ -32,8 +32,9 @@ func (s *State) addSurvivingReplica(primary *Member, replica topology.Incarnatio
 		p := &s.shards[i]
 		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
 			p.SurvivingReplicas[free], added = replica, true
-			// The shard stays Bare until the primary proposes NewCovered, because an earlier holder may have it only in
-			// its replica of the dead process, which it frees as soon as the shard is no longer Bare.
+			// The shard stays under-replicated until the primary proposes NewMarkReplicated. An earlier surviving
+			// replica may have it only in its replica of the failed incarnation, which it frees once that flag is
+			// cleared.
 			p.UnderReplicated = true
 		}
 	}

@@ -66,7 +66,7 @@ func TestReplicas(t *testing.T) {
 func TestReplicasAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
-		replicaCount := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "copies")
+		replicaCount := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "replicas")
 		text := ""
 		for range each {
 			text += "abcd"[:zones]

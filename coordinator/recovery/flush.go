@@ -27,10 +27,10 @@ func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, er
 	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
 		return m.DiskID == 0 || m.State == topology.Down
 	})
-	r := Request{Step: stepFlushAdvance, Mark: catalog.RecoveryPoint{LayoutVersion: d.LayoutVersion()}}
+	r := Request{Step: stepFlushAdvance, Point: catalog.RecoveryPoint{LayoutVersion: d.LayoutVersion()}}
 	responses, err := broadcast(ctx, c, nodes, r)
 	if err == nil {
-		r.Step, r.Mark.Positions = stepFlushSync, positions(nodes, responses)
+		r.Step, r.Point.Positions = stepFlushSync, positions(nodes, responses)
 		responses, err = broadcast(ctx, c, nodes, r)
 	}
 	if err != nil {
@@ -38,7 +38,7 @@ func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, er
 	}
 	replicas := map[topology.MemberNumber]bool{}
 	for i, a := range responses {
-		replicas[nodes[i].Number] = a.Copies
+		replicas[nodes[i].Number] = a.ReplicasDurable
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
 	for i := range d.Members {

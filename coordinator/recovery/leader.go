@@ -99,12 +99,12 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	last := l.LastPoint()
-	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold, Mark: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
+	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold, Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
 	responses, err := broadcast(ctx, l, nodes, r)
-	if slices.ContainsFunc(responses, func(a Response) bool { return a.Off }) {
+	if slices.ContainsFunc(responses, func(a Response) bool { return a.Disabled }) {
 		return false, errDisabled
 	}
-	wanted = slices.ContainsFunc(responses, func(a Response) bool { return a.Waits })
+	wanted = slices.ContainsFunc(responses, func(a Response) bool { return a.Waiting })
 	if err != nil || !wanted && slices.Equal(positions(nodes, responses), last.Positions) {
 		return false, err
 	}
@@ -112,13 +112,13 @@ func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted 
 	if responses, err = broadcast(ctx, l, nodes, r); err != nil {
 		return false, err // The nodes release their output when the hold expires.
 	}
-	r.Step, r.Mark.Positions = StepSync, positions(nodes, responses)
+	r.Step, r.Point.Positions = StepSync, positions(nodes, responses)
 	if _, err = broadcast(ctx, l, nodes, r); err != nil {
 		l.hold = min(2*l.hold, maxHold)
 		return false, err
 	}
 	l.hold = max(l.hold/2, minHold)
-	return wanted, l.SetPoint(ctx, r.Mark)
+	return wanted, l.SetPoint(ctx, r.Point)
 }
 
 // broadcast sends a request to all nodes concurrently and collects their responses.

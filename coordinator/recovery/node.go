@@ -12,14 +12,14 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Request is one step in the creation of a recovery point. It is sent between nodes as JSON, so its field names and
-// step values must not change.
+// Request is one step in the creation of a recovery point. It is sent between nodes as JSON, so its tags and step
+// values must not change.
 type Request struct {
-	Step  int
-	To    topology.IncarnationID
-	Round uint64                // identifies the attempt
-	Hold  time.Duration         // the longest time that output may be held back
-	Mark  catalog.RecoveryPoint // carries the previous point's number and, in the last step, the positions
+	Step  int                    `json:"step"`
+	To    topology.IncarnationID `json:"to"`
+	Round uint64                 `json:"round"` // identifies the attempt
+	Hold  time.Duration          `json:"hold"`  // the longest time that output may be held back
+	Point catalog.RecoveryPoint  `json:"point"` // the previous point's number and, in the last step, the positions
 }
 
 // The steps of a recovery point, followed by those of Flush.
@@ -33,10 +33,11 @@ const (
 
 // Response is a node's response to a Request. It is also sent as JSON.
 type Response struct {
-	Position, Boot uint64 // see catalog.LogPosition
-	Waits          bool   // The node needs a new recovery point even if nothing has changed.
-	Off            bool   // The node does not take part in recovery points.
-	Copies         bool   // All of the node's replicas are durable.
+	Position        uint64 `json:"position"` // see catalog.LogPosition
+	Boot            uint64 `json:"boot"`
+	Waiting         bool   `json:"waiting"`          // The node needs a new recovery point even if nothing has changed.
+	Disabled        bool   `json:"disabled"`         // The node does not take part in recovery points.
+	ReplicasDurable bool   `json:"replicas_durable"` // All of the node's replicas are durable.
 }
 
 // Disk is the storage of a node's log and replicas.
@@ -81,19 +82,19 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	case r.Step == StepSync && !n.release(r.Round):
 		return Response{}, errHoldExpired
 	case r.Step == StepProbe && !n.Disk.RecoveryPointsEnabled():
-		return Response{Off: true}, nil
-	case !n.Disk.Ready(r.To, r.Mark.LayoutVersion):
+		return Response{Disabled: true}, nil
+	case !n.Disk.Ready(r.To, r.Point.LayoutVersion):
 		return Response{}, errNotReady
 	case r.Step == StepSync, r.Step == stepFlushSync:
-		replicas, err := n.Disk.SyncTo(ctx, &r.Mark)
-		return Response{Copies: replicas}, err
+		replicas, err := n.Disk.SyncTo(ctx, &r.Point)
+		return Response{ReplicasDurable: replicas}, err
 	case r.Step == stepFlushAdvance:
 		return Response{Position: n.Log.Last()}, n.AwaitNewPoint(ctx)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.maxStarted = max(n.maxStarted, r.Mark.Number+1); r.Step == StepProbe {
-		return Response{Position: n.Log.Last(), Boot: n.Boot, Waits: n.waiting.Load() > 0}, nil
+	if n.maxStarted = max(n.maxStarted, r.Point.Number+1); r.Step == StepProbe {
+		return Response{Position: n.Log.Last(), Boot: n.Boot, Waiting: n.waiting.Load() > 0}, nil
 	}
 	if n.outputHold != nil {
 		n.outputHold.Close()

@@ -105,7 +105,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			st.keysLeft += s.Stats().Keys.Load()
 		}
 		if r.progress.Store(new(st)); i == 0 {
-			r.mgr.opts.Logger.Info("full sync started", "partner", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
+			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
 		}
 		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil && !errors.Is(err, shard.ErrGone) {
 			return err

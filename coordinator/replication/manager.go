@@ -369,7 +369,7 @@ func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
 		err = mgr.opts.Network.Adopt(sock, c)
 	}
 	if err != nil {
-		mgr.opts.Logger.Debug("cannot accept replication link", "of", from.Name, "error", err)
+		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
 		c.OnClose(err)
 		sock.Close()
 	}

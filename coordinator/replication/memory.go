@@ -130,7 +130,7 @@ func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 // warnFull logs that the replica is short of memory. It does not log again until the replica has been back in sync.
 func (r *remoteReplica) warnFull() {
 	if !r.warnedFull {
-		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "partner", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "replica", r.member.Name)
 	}
 	r.warnedFull = true
 }

@@ -90,10 +90,10 @@ func (p promoter) survivorLinks() failover.Links {
 // the candidate, and the call runs on its apply goroutine.
 func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []byte {
 	var s failover.Message
-	if json.Unmarshal(request, &s) != nil || s.Of == c.primary.IncarnationID {
+	if json.Unmarshal(request, &s) != nil || s.Failed == c.primary.IncarnationID {
 		return nil
 	}
-	response, ok := failover.Respond(c.standby, p.replicaOf(s.Of), &s, kind == frameMerge)
+	response, ok := failover.Respond(c.standby, p.replicaOf(s.Failed), &s, kind == frameMerge)
 	if !ok {
 		return nil
 	}
@@ -108,10 +108,10 @@ type survivorLink struct {
 }
 
 // Request implements failover.Link.
-func (h survivorLink) Request(s *failover.Message, inherit bool) (response failover.Message, ok bool) {
+func (h survivorLink) Request(s *failover.Message, merge bool) (response failover.Message, ok bool) {
 	defer time.AfterFunc(reconcileTimeout, func() { h.link.fail(errUnresponsive) }).Stop()
 	kind := byte(frameTail)
-	if inherit {
+	if merge {
 		kind = frameMerge
 	}
 	b, _ := json.Marshal(s) // cannot fail for numbers and bytes

@@ -71,7 +71,7 @@ func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchb
 			if synced, err := replica.serve(ctx); synced {
 				wait = mgr.opts.RetryDelay
 			} else if ctx.Err() == nil {
-				mgr.opts.Logger.Debug("cannot sync replica yet", "partner", m.Name, "error", err)
+				mgr.opts.Logger.Debug("cannot sync replica yet", "replica", m.Name, "error", err)
 			}
 			select {
 			case <-ctx.Done():
@@ -111,7 +111,7 @@ func (r *remoteReplica) tick() {
 		r.silentTicks = 0
 	}
 	if r.silentTicks == unreachableTicks {
-		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "partner", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "replica", r.member.Name)
 	}
 	if r.unreachable() != wasUnreachable {
 		r.mgr.wg.Go(func() { r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) })
@@ -204,7 +204,7 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	if err == nil {
 		r.state.Store(stateInSync)
 		r.warnedFull = false
-		r.mgr.opts.Logger.Info("replica is in sync", "partner", r.member.Name, "took", time.Since(began).Round(time.Millisecond))
+		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "took", time.Since(began).Round(time.Millisecond))
 		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // previous replicas may no longer be needed
 		err = r.maintain(ctx, l)
 	}
@@ -219,14 +219,14 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 // replica until then.
 func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reason error) {
 	if ctx.Err() == nil {
-		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "partner", r.member.Name, "reason", reason)
+		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "replica", r.member.Name, "reason", reason)
 	}
 	for r.mgr.ctx.Err() == nil {
 		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Isolated(), !errors.Is(reason, errFull))
 		if err == nil {
 			return
 		}
-		r.mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "partner", r.member.Name, "error", err)
+		r.mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "replica", r.member.Name, "error", err)
 		select {
 		case <-r.mgr.ctx.Done():
 		case <-time.After(r.mgr.opts.RetryDelay):

@@ -156,9 +156,9 @@ func (c *Coordinator) onAborted(l *link) {
 	}
 }
 
-// committedAt is where a participant has committed: as it was told, or as all have decided
-// who could not reach this node for a while. If all are to keep the outcome, an answer without
-// kept is to an earlier order, and the last one may be lost.
+// onCommitted handles a participant that has committed, either on request or because the participants decided so while
+// they could not reach this node. If the participants must retain the outcome, a response without retained belongs to
+// an earlier request, and the latest request may have been lost.
 func (c *Coordinator) onCommitted(l *link, retained bool) {
 	if c.phase == committing {
 		if retained || !c.retainOutcome {

@@ -50,10 +50,10 @@ type Links map[topology.IncarnationID]Link
 
 // Message is a request to a surviving replica, or its response. Its encoding must stay compatible across versions.
 type Message struct {
-	Of       topology.IncarnationID
-	Epochs   map[int]uint64 // the shards being promoted, with their new epochs
-	Position uint64         // the sender's log position
-	Records  []byte         // the latest records, which the receiver lacks
+	Failed   topology.IncarnationID `json:"failed"`   // the primary that has failed
+	Epochs   map[int]uint64         `json:"epochs"`   // the shards being promoted, with their new epochs
+	Position uint64                 `json:"position"` // the sender's log position
+	Records  []byte                 `json:"records"`  // the latest records, which the receiver lacks
 }
 
 // survivor is a replica of the candidate that also holds shards that are being promoted.
@@ -78,7 +78,7 @@ func PromotedShards(d *topology.Topology, failed, survivorID topology.Incarnatio
 func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID) (all []*survivor) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
 		if epochs := PromotedShards(d, failed, at); len(epochs) > 0 {
-			all = append(all, &survivor{links[at], Message{Of: failed, Epochs: epochs}})
+			all = append(all, &survivor{links[at], Message{Failed: failed, Epochs: epochs}})
 		}
 	}
 	return all
@@ -196,7 +196,7 @@ func Respond(candidate *standby.Standby, dead Replica, s *Message, merge bool) (
 		}
 	})
 	if ok && merge {
-		ok = response.Position == s.Position && mergeInto(candidate, dead, s.Of, s.Epochs) == nil
+		ok = response.Position == s.Position && mergeInto(candidate, dead, s.Failed, s.Epochs) == nil
 	}
 	return response, ok
 }
