@@ -1,106 +1,115 @@
-// Package sim runs a whole cluster under one seed: gateways with their clients, saga
-// coordinators, shard engines, streams between nodes, moves of shards, and an arbiter
-// that stands for the catalog. The scheduler, the network, the clocks and the faults
-// all follow from the seed, and nothing else is there: no socket, and no goroutine that could change the course. A
-// seed that fails fails again.
+// Package sim is a deterministic simulator of a whole cluster: gateways and their clients, saga coordinators, shard
+// engines, peer connections, shard moves, and a control plane that stands in for the catalog. One run is called a
+// World. Its scheduling, network, clocks and faults all derive from a single seed. There are no sockets and no
+// goroutines that could affect the course of a run, so a seed that fails once fails every time.
 //
-// The engines are the product's own: shard/engine, coordinator.Coordinators with its
-// participants and groups (base.go and submit.go drive them), and shard/wire for all that
-// crosses the network. Other parts are small shells that follow the product's rules:
-// forward.go those of gateway/session and gateway/peer, shard.go and process.follow those of
-// coordinator.Node, blocked.go those of session's blocked clients, arbiter.go those of the
-// catalog's leases. The data of a move goes in one piece.
+// The state machines are the production ones: shard/engine, coordinator.Coordinators with its participants and batches,
+// and shard/wire for everything that crosses the network. They are surrounded by small models that follow the
+// production rules for command forwarding, shard lifecycle, blocked clients and leases. A shard move transfers its data
+// in one piece.
 //
-// In whole worlds the arbiter is the product's catalog, whose leader is one of the processes and fails with it (catalog.go). There
-// partners are filled, added and dropped as in coordinator/replication, with the product's walks, frames and standbys (partner.go, link.go),
-// and all machines may lose their power and go back to the product's marks (power.go). In the other worlds the arbiter never fails.
+// By default the control plane never fails. With Options.RealCatalog it is the production catalog, whose leader is one
+// of the simulated processes and fails with it. Replicas are then synced, added and removed as in package replication,
+// using the production snapshot scans, frames and standbys. All machines may also lose power and return to a recovery
+// point.
 //
-// # What goes wrong
+// # Faults
 //
-// Messages are dropped, doubled, late and out of order. Coordinators crash at any
-// message that they take or send, and are recovered. Shards stall. Processes pause,
-// with all that has come for them waiting, until others hold them for down; they come
-// back with their data, and without a lease they do not serve. Processes crash and
-// start again, at once or late or never, with empty shards. Links are cut in one
-// direction or in both, between nodes and to the arbiter. Clocks are off, in some
-// worlds by a minute, in whole ones also a tenth too fast or too slow. Directories reach each node late. Shards move all the while. The
-// kinds of worlds are in sim_test.go, and each checks that it has met what it is for.
+// Messages are dropped, duplicated, delayed and reordered. Coordinators panic at any message that they receive or send,
+// and are recovered. Shards stall. Processes pause, with their input queuing up, until they are declared down; they
+// then resume with their data, but do not serve without a lease. Processes crash and restart with empty shards,
+// immediately, later or never. Links between nodes and to the control plane are cut in one or both directions. Clocks
+// are skewed, in some worlds by a minute, and with the real catalog they also drift by up to 10%. Topologies reach each
+// node late. Shards move throughout the run. The tests define several kinds of world, and each kind checks that it
+// exercised the situations it was designed for.
 //
-// Mostly one node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
-// also for a planned stop (rest.go). In other
-// worlds nodes have disks (disk.go: shard/storage/persist, on files in memory). Then any number of them may
-// crash at once, and each comes back with what it has written.
+// In most worlds only one node is unhealthy at a time (see node.mayFail). With Options.Replicated, a replica is
+// promoted after a failure or for a graceful restart. With Options.Disks, nodes run shard/storage/persist on in-memory
+// files. Any number of them may then crash at once, and each restarts with what it has written.
 //
-// In the worlds of drive_test.go the product's stores also sync and make checkpoints, as coroutines that wait at the disk, at shards and
-// for marks (jobs.go, drive.go), and processes crash in the middle of that. Disks are full for a while. A sync takes two seconds, or
-// fails and never writes its data. A crash leaves unsynced what was so, and a loss of power tears or takes that (files.go). With copies
-// each crash loses the disk. Not there: the gateway's refusal of writes while the disk is full, copies on disks, faults while a
-// process reads its disk, and a system that drops the data of a failed sync from its cache.
+// With DiskFaults, the production stores also sync and write checkpoints. They run as coroutines that wait for the
+// disk, for shards and for recovery points, and processes crash in the middle of that work. Disks fill up temporarily.
+// A sync may take two seconds, or fail and never write its data. Data that was unsynced at a crash stays unsynced, and
+// a power loss tears or discards it. With replication, every crash also loses the disk. The following are not
+// simulated: the gateway's rejection of writes while the disk is full, replicas on disk, faults during recovery, and an
+// operating system that evicts the data of a failed sync from its cache.
 //
-// Some whole worlds have more (members_test.go):
-//   - Three copies, and a second failure within five seconds, also of the heir or the leader (second.go). Heirs and holders run the product's
-//     package takeover (heir.go).
-//   - A member that is started anew while its old process lives (twin.go).
-//   - Planned stops by the product's catalog and standbys, also while shards move (lend.go). The next process has no disk.
-//   - Wall clocks that are set forth and back by up to an hour, and machines that stand still with all of their clocks (clocks.go). A shard's time is
-//     not checked after a jump. Reads at a machine that has just woken may be stale, and nothing else.
-//   - Partners without room, which get no copy or lose theirs.
-//   - Partners that acknowledge at once and carry out later, also during fills, takeovers and planned stops (behind.go, an imitation of the product's queue).
-//     One that is dropped for that counts as a failure of its own.
-//   - Processes that close their shards when they hear of their takeover (abdicate). In other worlds they keep them open until they end.
-//   - Tight limits of held output, and clients that share connections (outlet.go). The queues and the rule that stops reading are the product's, the
-//     connections and streams are imitations.
+// Some worlds with the real catalog add further faults (see MemberFaults):
+//   - A replication factor of 3 and a second failure within five seconds, possibly of the promoted node or the leader.
+//     Promoted nodes and surviving replicas run the production package failover.
+//   - A member that is restarted while its old process is still alive.
+//   - Graceful restarts using the production catalog and standbys, even while shards move. The restarted process has no
+//     disk.
+//   - Wall clocks that jump by up to an hour in either direction, and machines that freeze along with all of their
+//     clocks. A shard's time is not checked after a jump. A machine that has just woken may serve stale reads, but no
+//     other anomaly is allowed.
+//   - Replicas that run out of memory, so that they are never synced or are removed.
+//   - Replicas that acknowledge immediately and apply later, including during full syncs, failovers and graceful
+//     restarts. This uses a model of the production apply queue. A replica that is removed for lagging counts as a
+//     separate failure.
+//   - Processes that close their shards when they learn that they have been failed over. In other worlds they keep them
+//     open until they exit.
+//   - Tight limits on held output, with clients that share connections. The output queues and the backpressure rule are
+//     the production ones, while the connections are models.
 //
-// In the worlds of pair_test.go the way between two nodes only is cut, for longer than a client may wait.
+// With FaultPoint.LastingCut, only the link between two nodes is cut, for longer than a client is allowed to wait.
 //
-// # What is checked
+// # Checks
 //
-// Clients run random commands, transactions with and without WATCH, scripts that
-// compute their keys or declare them, and blocking moves. Each call that takes effect
-// does so at one known moment: a single command when it runs, a saga when all its locks are there
-// together. So the check is exact: all calls are replayed in the order of these moments
-// on a node without faults, one after the other, and every reply and the final state
-// must be the same. That is strict serializability, as a call's moment is between its
-// beginning and its reply. A shard that was lost with its process is emptied in the
-// replay at the moment when it is open again (loss.go has the one kind of saga that spans such a moment). A call whose client was told UNKNOWN is
-// replayed if it took effect, all of it; one whose client was told that nothing was done
-// must not have taken effect. An acknowledged write stays unless its shard is lost. What a
-// crash has taken from the end of a log is taken from the history, and must not have been
-// acknowledged, nor seen by anybody. Calls
-// that were grouped take effect at the moment of their group, one after the other, or,
-// where that was undone, each at one of its own, and never at both.
+// Clients run random commands, transactions with and without WATCH, scripts that compute or declare their keys, and
+// blocking list moves. Every call that takes effect has a known linearization point: a single command when it runs, and
+// a saga when it holds all of its locks. The check is therefore exact. All calls are replayed serially in that order on
+// a fault-free node, and every reply and the final state must match. This establishes strict serializability, because
+// each linearization point lies between the start of its call and the reply. Failures are treated as follows:
+//   - A shard that was lost with its process is emptied in the replay at the point where it reopens. One kind of saga
+//     can span that point; see localShardLosses.
+//   - A call that was answered UNKNOWN is replayed in full if it took effect. A call whose reply says that it had no
+//     effect must not have taken effect.
+//   - An acknowledged write survives unless its shard is lost.
+//   - Whatever a crash removes from the end of a log is removed from the history, and must not have been acknowledged
+//     or observed.
+//   - Batched calls take effect in order at their batch's linearization point. If the batch was rolled back, each takes
+//     effect at a point of its own, but never at both.
 //
-// A key whose time has come ends at one moment too, which its shard tells: expiry.go. If a crash takes that back, DBSIZE counts it until it ends again.
-// Only commands that have one round of steps touch such keys, no RENAME and no script.
-// A shard's time advances as real time does, whatever the clocks of other nodes say.
+// The expiry of a key also has a linearization point, which its shard reports. If a crash undoes an expiry, DBSIZE
+// counts the key until it expires again. Only commands with a single round of steps touch expiring keys, which excludes
+// RENAME and scripts. A shard's time must advance with real time, whatever the clocks of other nodes say.
 //
-// In whole worlds, whenever more is safe or the catalog changes: each copy that the catalog counts has all that was ever safe; only
-// such a copy takes over, and from a process without a lease; no shard is given up. Copies get each record once, and are compared
-// with their owners by digests. Each holder has its shard. A process that
-// another one of its member succeeds has no lease.
-// With blackouts there is no replay: see ledger.go. Ten seconds after the last fault all shards are open and have their copies.
+// With the real catalog, these invariants are checked whenever a commit position advances or the catalog changes:
+//   - Every in-sync replica holds everything that was ever committed.
+//   - Only an in-sync replica is promoted, and only in place of a process that has no lease.
+//   - The data of a shard is never abandoned.
+//   - Replicas receive each record once, and their digests match those of their primaries.
+//   - Every surviving replica holds its shard.
+//   - A process that is replaced by a new incarnation of its member has no lease.
 //
-// With checkpoints a copy of a disk is read at each crash, and now and then: as it is, after a loss of power, or with a flipped bit
-// (audit.go). The log ends no earlier than it was safe, and checkpoints and log give each shard the digest that it had at that position.
-// A flipped bit is reported or does no harm, but in the last frames, where it looks like a torn end.
+// Ten seconds after the last fault, all shards must be open and fully replicated. Worlds with blackouts are checked by
+// a ledger instead of a replay.
 //
-// With tight limits, after each step: held output, of each connection and of the node, and the unsafe records that commands on one key and orders have made, exceed
-// their limits only by the calls that were under way when their connections were last read. What a copy has to carry out exceeds its limit by one frame at most. An append
-// that waited would hang the world. No limit is checked of other records (moves, expiry, sagas of the node itself), of orders and answers that wait at the
-// node which has opened their stream, of published messages, and of what waits for a link's socket.
+// With checkpoints, a copy of the disk is loaded at every crash and at random times: unchanged, after a power loss, or
+// with a flipped bit. The log must reach the commit position, and the checkpoints and the log must reproduce the digest
+// that each shard had where the log ends. A flipped bit must be reported or harmless, except in the last frames, where
+// it is indistinguishable from a torn write.
 //
-// At the end all faults are over. Then every client has one reply to each call, and in
-// good time no lock, journal, participant or decision is left, nor output that is held or input that is not read.
+// With tight limits, backpressure is checked after every step. The output held per connection and per node, and the
+// uncommitted records of single-key commands and saga requests, may exceed their limits only by the calls that were in
+// progress when their connections were last read. A replica's apply queue may exceed its limit by at most one frame. A
+// log append that blocked would hang the simulation. No limit is checked for other records (moves, expiry and the
+// node's own sagas), for requests and responses that wait at the node that opened their connection, for published
+// messages, or for data that waits for a replication socket.
 //
-// # Running it
+// At the end of a run all faults stop. Every call must then have exactly one reply, and within a time limit no lock,
+// journal, participant, decision, held output or unread input may remain.
 //
-// go test ./bench/sim runs a hundred seeds of each kind, 25 of those with checkpoints or in members_test.go and pair_test.go. For more:
+// # Running the simulator
+//
+// go test ./bench/sim runs 100 seeds of each kind of world, and 25 of the slower kinds. To run more:
 //
 //	go test ./bench/sim -run TestSeeds -timeout 1h -seeds 10000 -seed 1
 //	go test ./bench/sim -run 'TestSeeds/all$' -seeds 10000 -seed 20000
-//	go test ./bench/sim -run TestEveryArrow -timeout 1h -worlds 20
+//	go test ./bench/sim -run TestEveryFaultPoint -timeout 1h -worlds 20
 //
-// -seed is the first of them, and -on goes on after one has failed. A single one that fails tells what happens in it with
-// -seeds 1 -tell. A seed that has found a defect is kept in testdata/seeds.txt and is
-// always run, though later changes give it another course.
+// The -seed flag sets the first seed, and -keep-going continues after a failure. To trace a failing seed, run it with
+// -seeds 1 -trace-failures. Seeds that have found bugs are listed in testdata/seeds.txt and are always run, although
+// later changes to the code alter their course.
 package sim

@@ -11,9 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// In whole worlds with copies a process gives its log to partners, by the rules of coordinator/replication: it fills
-// one while it serves, waits for it from before the catalog hears of it until the catalog has dropped it, and drops one
-// that is silent. A link that breaks does not go on: the partner is filled anew.
+// With the real catalog and replication, a process streams its log to replicas by the rules of package replication. It
+// runs a full sync while it serves. It gates its output on a replica from before the catalog adds the replica until
+// after the catalog has removed it. It removes a replica that is unresponsive. Unlike in production, a broken link is
+// never resumed, and the replica gets another full sync instead.
 
 const (
 	replicationTick = 20

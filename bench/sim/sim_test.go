@@ -17,8 +17,8 @@ var (
 	seeds         = flag.Int("seeds", 100, "number of seeds to run for each kind of world")
 	first         = flag.Uint64("seed", 1, "first seed")
 	worlds        = flag.Int("worlds", 1, "number of worlds in which every fault point is tried")
-	keepGoing     = flag.Bool("on", false, "continue after a seed has failed")
-	traceFailures = flag.Bool("tell", false, "log a trace of each world that fails")
+	keepGoing     = flag.Bool("keep-going", false, "continue after a seed has failed")
+	traceFailures = flag.Bool("trace-failures", false, "log a trace of each world that fails")
 )
 
 // allFaults enables all common faults. They hit several nodes at once if the nodes keep their data.
@@ -59,28 +59,28 @@ var worldKinds = slices.Concat([]worldKind{
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Disks = true })},
 	{"all disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Disks = true })},
-	{"copies", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
+	{"replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
-	{"all copies", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
+	{"all replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
-	{"rests", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
+	{"restarts", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
 		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
-	{"all rests", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
+	{"all restarts", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
-	{"brief", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
+	{"expiry", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.ExpiringKeys, o.Think = true, 20
 		return o
 	}},
 	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", with(cluster(
 		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
-	{"sliced copies", 6, "Crashes Restarts Failovers Moved Batches",
+	{"sliced replicated", 6, "Crashes Restarts Failovers Moved Batches",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Slices = true, true })},
-	{"whole", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
+	{"catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
 		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
-	{"all whole", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
+	{"all catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
-	{"whole disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
+	{"catalog disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
 		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Duplicate: 0.02, Skew: 2000},
@@ -164,11 +164,11 @@ const minCoverageSeeds = 100
 // check verifies that the worlds exercised the situations that they were designed for.
 func (k *worldKind) check(t *testing.T, all *Stats) {
 	t.Helper()
-	if *seeds < minCoverageSeeds {
-		return
-	}
 	for _, name := range strings.Fields(k.covers) {
-		if reflect.ValueOf(*all).FieldByName(name).Int() == 0 {
+		switch count := reflect.ValueOf(*all).FieldByName(name); {
+		case !count.IsValid():
+			t.Errorf("Stats has no field %s", name)
+		case *seeds >= minCoverageSeeds && count.Int() == 0:
 			t.Errorf("%s did not occur in %d worlds", name, *seeds)
 		}
 	}
@@ -189,11 +189,12 @@ func TestKnownSeeds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, k := range worldKinds {
-			if strings.ReplaceAll(k.name, " ", "_") == args[0] {
-				run(t, k.options(t, seed))
-			}
+		name := strings.ReplaceAll(args[0], "_", " ")
+		i := slices.IndexFunc(worldKinds, func(k worldKind) bool { return k.name == name })
+		if i < 0 {
+			t.Fatalf("unknown kind of world %q", name)
 		}
+		run(t, worldKinds[i].options(t, seed))
 	}
 }
 

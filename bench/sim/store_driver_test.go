@@ -10,7 +10,7 @@ import (
 var checkpointKinds = []worldKind{
 	{"checkpoints", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
 		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
-	{"always", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs PowerLosses Torn Digests Flips Recovered Moved",
+	{"fsync always", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs PowerLosses Torn Digests Flips Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
 	{"failing syncs", 6, "Rounds FailedSyncs Rewritten PowerLosses Digests Recovered Moved",
@@ -19,7 +19,7 @@ var checkpointKinds = []worldKind{
 	{"lost disks", 6, "Rounds PromotedCheckpoints Failovers DiskFull SlowSyncs Digests FullSyncs Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
-	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Truncations Discarded SlowSyncs Torn Digests",
+	{"recovery points", 6, "Rounds Interrupted Resumed Blackouts Truncations Discarded SlowSyncs Torn Digests",
 		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
@@ -34,10 +34,10 @@ func (k *worldKind) count() int {
 	return *seeds
 }
 
-// firstSeed returns the first seed of a kind. Only one in twelve worlds of "three behind" exercises LateSurvivors, and
+// firstSeed returns the first seed of a kind. Only one in twelve worlds of "rf3 lagging" exercises LateSurvivors, and
 // none of the first 25 does, so its default sample starts later.
 func (k *worldKind) firstSeed() uint64 {
-	if *first == 1 && *seeds == minCoverageSeeds && k.name == "three behind" {
+	if *first == 1 && *seeds == minCoverageSeeds && k.name == "rf3 lagging" {
 		return 101
 	}
 	return *first

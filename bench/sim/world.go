@@ -211,7 +211,7 @@ type ApplyLagStats struct{ Queued, ReadsPaused, TooSlow, LateResponses, LateProm
 // replicas that were removed for lack of memory.
 type ResourceStats struct{ Jumps, Freezes, Stale, SyncsRefused, ReplicasEvicted int }
 
-// Changes count what planned stops meet in whole worlds.
+// MaintenanceStats counts the events of graceful restarts in worlds with the real catalog.
 type MaintenanceStats struct {
 	// Faults during a switchover, switchovers cancelled after their proposal, replicas that started from the data that
 	// their node had switched over, and graceful restarts that ended without a new process.
