@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
@@ -139,9 +139,9 @@ func (l *Listeners) open(kind listener, flag string, port int, tryNext bool) (*n
 
 // TLSConfig configures the listeners that use TLS.
 type TLSConfig struct {
-	Certs         *certs.Source // may be nil unless ListenInfo.UsesTLS
-	MaxHandshakes int           // limit on concurrent handshakes, for all listeners together
-	Logger        *slog.Logger  // receives failed handshakes
+	Certs         *auth.TLSSource // may be nil unless ListenInfo.UsesTLS
+	MaxHandshakes int             // limit on concurrent handshakes, for all listeners together
+	Logger        *slog.Logger    // receives failed handshakes
 }
 
 // Serve starts accepting clients on all listeners, and opens their sessions on the loops of d.

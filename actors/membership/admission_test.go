@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 func TestClustersNeverMerge(t *testing.T) {
@@ -83,9 +83,9 @@ func TestIsolated(t *testing.T) {
 	}
 }
 
-func newSecret(t *testing.T) auth.Secret {
+func newSecret(t *testing.T) nodeauth.Secret {
 	t.Helper()
-	secret, err := auth.Default(t.TempDir(), "")
+	secret, err := nodeauth.Default(t.TempDir(), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestSecretMismatch(t *testing.T) {
 	member, logged := with("a")
 	outsider, _ := with("b")
 	err := outsider.Join([]string{member.addr()})
-	if !errors.Is(err, auth.ErrMismatch) || !strings.Contains(err.Error(), outsider.conf.Secret.String()) {
+	if !errors.Is(err, nodeauth.ErrMismatch) || !strings.Contains(err.Error(), outsider.conf.Secret.String()) {
 		t.Errorf("got %v, want a mismatch that names the file", err)
 	}
 	eventually(t, "the member logs its secret file", func() bool {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 const (
@@ -48,7 +48,7 @@ type Config struct {
 	// Advertise is the host or host:port at which other nodes reach this one. It defaults to the listening address.
 	Advertise string
 	// Secret authenticates connections and encrypts all gossip.
-	Secret auth.Secret
+	Secret nodeauth.Secret
 	// Cluster is the cluster's name. ClusterID is its ID, or "" if that is not yet known.
 	Cluster, ClusterID string
 	// ID is the node ID. Incarnation changes every time the process starts.
@@ -203,7 +203,7 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.LogOutput = nil
 	m.BindAddr, m.BindPort = c.Bind, port
 	m.AdvertisePort = port
-	m.SecretKey = c.Secret.Key(auth.GossipEncryption)
+	m.SecretKey = c.Secret.Key(nodeauth.GossipEncryption)
 	m.ProbeInterval, m.ProbeTimeout = probeInterval, probeTimeout
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
 	m.AwarenessMaxMultiplier = awarenessMax

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 const (
@@ -160,13 +160,13 @@ func (l *portScanner) probe(port int, addr string) bool {
 		s = &portState{failingSince: now}
 		l.ports[port] = s
 	}
-	definite := errors.As(err, &refusal) || errors.Is(err, auth.ErrMismatch)
+	definite := errors.As(err, &refusal) || errors.Is(err, nodeauth.ErrMismatch)
 	if !definite && time.Since(s.failingSince) < l.m.conf.Timing.DiscoveryTimeout {
 		return true
 	}
 	switch {
 	case !s.ignoredAt.IsZero(): // already logged
-	case errors.Is(err, auth.ErrMismatch):
+	case errors.Is(err, nodeauth.ErrMismatch):
 		l.m.logs.logger.Warn("not joining local node", "address", addr, "reason", err)
 	default:
 		l.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr, "reason", err)

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 const (
@@ -36,7 +36,7 @@ var (
 
 // Join contacts the nodes at addrs, each a host or host:port, at every address that the hosts resolve to. It succeeds
 // if at least one accepts this node. Otherwise the error wraps each failure, such as a *Refusal from a node of another
-// cluster, auth.ErrMismatch, ErrSelf or ErrNoNode.
+// cluster, nodeauth.ErrMismatch, ErrSelf or ErrNoNode.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, streamTimeout)
 	targets, err := resolve(ctx, addrs)
@@ -197,7 +197,7 @@ func (m *Membership) candidates(addr string) []string {
 func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	for _, next := range addrs {
 		result := m.joinOne(next)
-		if _, refused := errors.AsType[*Refusal](result); result == nil || refused || errors.Is(result, auth.ErrMismatch) {
+		if _, refused := errors.AsType[*Refusal](result); result == nil || refused || errors.Is(result, nodeauth.ErrMismatch) {
 			return next, result
 		}
 		if err == nil {
@@ -226,7 +226,7 @@ func (m *Membership) joinOne(addr string) error {
 	if strings.Contains(text, syscall.ECONNREFUSED.Error()) {
 		return ErrNoNode
 	}
-	if strings.Contains(text, auth.ErrMismatch.Error()) {
+	if strings.Contains(text, nodeauth.ErrMismatch.Error()) {
 		return m.conf.Secret.Mismatch()
 	}
 	_, after, _ := strings.Cut(text, "failed to join ")

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 const testTimeout = 20 * time.Second // generous limit for events that take a second or two
@@ -42,7 +42,7 @@ func freeBase(t *testing.T) int {
 }
 
 // testSecret is also used by the child process of TestPause.
-var testSecret, _ = auth.Parse("the cluster secret of these tests")
+var testSecret, _ = nodeauth.Parse("the cluster secret of these tests")
 
 func config(t *testing.T, base int, name string) Config {
 	t.Helper()

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 // maxStreams limits the concurrent connections to the gossip port. memberlist has no limit of its own, and each
@@ -25,7 +25,7 @@ const maxStreams = 128
 // 20 MB from any sender before trying to decrypt it.
 type transport struct {
 	*memberlist.NetTransport
-	auth      auth.Server
+	auth      nodeauth.Server
 	discovery net.Listener // nil if the node has no discovery port
 	streams   chan net.Conn
 	open      atomic.Int32
@@ -41,7 +41,7 @@ func newTransport(c *Config, port int, logger *log.Logger, r *logAdapter) (*tran
 	}
 	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: r}
 	// Any recipient will do, because everything after the handshake is encrypted and a relay gains nothing.
-	t.auth = auth.Server{Secret: c.Secret, Purpose: auth.Gossip, IsRecipient: func(string) bool { return true }}
+	t.auth = nodeauth.Server{Secret: c.Secret, Purpose: nodeauth.Gossip, IsRecipient: func(string) bool { return true }}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	go t.acceptLoop()
 	return t, nil
@@ -152,7 +152,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	if err := t.auth.Secret.Connect(ctx, c, auth.Gossip, ""); err != nil {
+	if err := t.auth.Secret.Connect(ctx, c, nodeauth.Gossip, ""); err != nil {
 		return nil, err
 	}
 	return c, nil

@@ -13,7 +13,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -26,7 +26,7 @@ func connect(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, auth.Secret{}.Connect(ctx, c, auth.Control, addr)
+	return c, nodeauth.Secret{}.Connect(ctx, c, nodeauth.Control, addr)
 }
 
 // sendRaw authenticates to a port, writes b, and reads until the other side closes the connection.

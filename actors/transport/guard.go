@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -30,7 +30,7 @@ var (
 // closes unfinished handshakes when the transport stops.
 type connGuard struct {
 	tls    *TLS // nil for plaintext
-	auth   *auth.Server
+	auth   *nodeauth.Server
 	refuse func(reason string, from string, err error)
 
 	mu          sync.Mutex
@@ -40,7 +40,7 @@ type connGuard struct {
 	open        atomic.Int64 // connections that have completed the handshake
 }
 
-func newConnGuard(t *TLS, server *auth.Server, refuse func(string, string, error)) *connGuard {
+func newConnGuard(t *TLS, server *nodeauth.Server, refuse func(string, string, error)) *connGuard {
 	return &connGuard{tls: t, auth: server, refuse: refuse, handshaking: map[net.Conn]struct{}{}, limit: maxConnections}
 }
 
@@ -53,7 +53,7 @@ func (g *connGuard) ClientHandshake(ctx context.Context, authority string, conn 
 		}
 		conn = tls.Client(conn, g.tls.ClientConfig(host))
 	}
-	if err := g.auth.Secret.Connect(ctx, conn, auth.Control, authority); err != nil {
+	if err := g.auth.Secret.Connect(ctx, conn, nodeauth.Control, authority); err != nil {
 		return nil, nil, err
 	}
 	return conn, authenticated{}, nil

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 func authority(t testing.TB, name string) KeyPair {
@@ -97,7 +97,7 @@ func TestMutualTLS(t *testing.T) {
 // TestSecretIsRequired verifies that a process without the cluster secret is refused in both directions, even if its
 // certificate is signed by the nodes' CA, as a client's may be.
 func TestSecretIsRequired(t *testing.T) {
-	other, err := auth.Parse(auth.Generate())
+	other, err := nodeauth.Parse(nodeauth.Generate())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func TestSecretIsRequired(t *testing.T) {
 				t.Errorf("TLS %t: got %v, want ErrUnreachable", certificate != nil, err)
 			}
 			eventually(t, "the mismatch is logged", func() bool {
-				return strings.Contains(pair[1].log.String(), auth.ErrMismatch.Error())
+				return strings.Contains(pair[1].log.String(), nodeauth.ErrMismatch.Error())
 			})
 		}
 	}

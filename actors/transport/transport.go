@@ -16,7 +16,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 )
 
@@ -59,7 +59,7 @@ type Config struct {
 	Self  func() (id string, incarnation uint64)
 	Epoch func() uint64
 	// Secret authenticates every connection, with or without TLS.
-	Secret auth.Secret
+	Secret nodeauth.Secret
 	// TLS is nil if messages are not encrypted. The caller decides whether that is allowed.
 	TLS    *TLS
 	Logger *slog.Logger
@@ -134,7 +134,7 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		startedAt:    time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.guard = newConnGuard(config.TLS, &auth.Server{Secret: config.Secret, Purpose: auth.Control, IsRecipient: t.isOwnAddr},
+	t.guard = newConnGuard(config.TLS, &nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
 		t.refuse)
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}

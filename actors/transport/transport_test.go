@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 )
 
@@ -378,7 +378,7 @@ func newProxy(t testing.TB, to string) *proxy {
 				return
 			}
 			// The proxy authenticates to both sides itself, because a handshake cannot be relayed.
-			server := auth.Server{Purpose: auth.Control, IsRecipient: func(string) bool { return true }}
+			server := nodeauth.Server{Purpose: nodeauth.Control, IsRecipient: func(string) bool { return true }}
 			if server.Accept(context.Background(), in) != nil {
 				continue
 			}

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
@@ -144,9 +144,9 @@ func (s *peerTarget) dialPeerPort(t *testing.T) *attacker {
 func (s *peerTarget) dialAuthenticated(t *testing.T) *attacker {
 	t.Helper()
 	a, self := s.dialPeerPort(t), s.status.Node(s.status.Self)
-	secret, err := auth.Parse(target.ClusterSecret)
+	secret, err := nodeauth.Parse(target.ClusterSecret)
 	if err == nil {
-		err = secret.Connect(t.Context(), a.TCPConn, auth.Peer, fmt.Sprintf("%s/%d", self.ID, self.Incarnation))
+		err = secret.Connect(t.Context(), a.TCPConn, nodeauth.Peer, fmt.Sprintf("%s/%d", self.ID, self.Incarnation))
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/engine"
@@ -68,12 +68,12 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	}
 	g.Server.Config = store
 	if g.listeners.UsesTLS() {
-		if g.certs, err = certs.NewSource(applier.tls, g.log); err != nil {
+		if g.certs, err = auth.NewTLSSource(applier.tls, g.log); err != nil {
 			return fmt.Errorf("--%w", err)
 		}
 	}
 	if store.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis
-		g.Node.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return certs.ClientConfig(store.Value) })
+		g.Node.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return auth.ClientTLSConfig(store.Value) })
 	}
 	return cfg.Users.apply(g.Server)
 }
@@ -81,7 +81,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 // settingsApplier applies configuration changes to a running node. It implements config.Node.
 type settingsApplier struct {
 	*Gateway
-	tls           certs.Options
+	tls           auth.TLSOptions
 	level         *slog.LevelVar // nil if the log level cannot be changed
 	reservedFiles int64          // file descriptors that are not available to clients
 }

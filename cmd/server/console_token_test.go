@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -13,7 +13,7 @@ import (
 func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 	t.Parallel()
 	start := func(secretText string) (base string) {
-		secret, err := auth.Parse(secretText)
+		secret, err := nodeauth.Parse(secretText)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,13 +26,13 @@ func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 		t.Cleanup(g.Stop)
 		return "http://" + g.ConsoleAddr().String()
 	}
-	secret := auth.Generate()
+	secret := nodeauth.Generate()
 	var login struct{ Token string }
 	_, text := fetch(t, "POST", start(secret)+"/login", `{"password":"password"}`)
 	if err := json.Unmarshal([]byte(text), &login); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
-	for secret, want := range map[string]int{secret: http.StatusOK, auth.Generate(): http.StatusUnauthorized} {
+	for secret, want := range map[string]int{secret: http.StatusOK, nodeauth.Generate(): http.StatusUnauthorized} {
 		code, _ := fetch(t, "POST", start(secret)+"/run", `{"line":"PING"}`, "Authorization", "Bearer "+login.Token)
 		if code != want {
 			t.Errorf("got status %d, want %d", code, want)

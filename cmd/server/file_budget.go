@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
@@ -41,7 +41,7 @@ func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 	}
 	if cfg.Cluster != nil { // each event loop has an outbound and an inbound connection per peer
 		b.node += expectedPeers * (2*loops + peerFiles)
-		b.node += 3 * auth.MaxPending() // unauthenticated connections to the gossip, actor and peer ports
+		b.node += 3 * nodeauth.MaxPending() // unauthenticated connections to the gossip, actor and peer ports
 	}
 	share := max(openFileLimit(0)/listenerFileDivisor, minListenerConns)
 	if cfg.Console.Port != 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/commands/connection"
 	"github.com/troupedb/troupe/gateway/config"
@@ -160,7 +160,7 @@ type Gateway struct {
 	rdb       *rdbManager
 	snapshots *snapshot.Service
 	listeners *gateway.Listeners
-	certs     *certs.Source // nil if no client port uses TLS
+	certs     *auth.TLSSource // nil if no client port uses TLS
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console
 	ticks     tickState

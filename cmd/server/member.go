@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -35,7 +35,7 @@ type ClusterConfig struct {
 	ReplicationFactor               int // applies if this node bootstraps the cluster; 0 means the default
 	Witness                         bool
 	Discoverable                    bool // see cluster.Options
-	Secret                          auth.Secret
+	Secret                          nodeauth.Secret
 	TLS                             *transport.TLS
 	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
 	// Dir.

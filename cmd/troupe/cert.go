@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
@@ -74,7 +74,7 @@ func checkNames(out string, hosts, clients []string) error {
 		}
 	}
 	for _, name := range clients {
-		_, err := os.Stat(filepath.Join(out, name, auth.FileName))
+		_, err := os.Stat(filepath.Join(out, name, nodeauth.FileName))
 		if err == nil || slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
 			return fmt.Errorf("--client %s: a node's directory already has this name; choose another", name)
 		}
@@ -99,7 +99,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	for _, list := range hosts {
 		names := strings.Split(list, ",")
 		hostDirs = append(hostDirs, names[0])
-		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, auth.FileName: a.secret}
+		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, nodeauth.FileName: a.secret}
 		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), more); err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ type authority struct {
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
-		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, auth.FileName: &a.secret,
+		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, nodeauth.FileName: &a.secret,
 	}
 	if !create {
 		for name, into := range files {
@@ -136,7 +136,7 @@ func openAuthority(out string, create bool) (a authority, err error) {
 	if earlier, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(earlier) > 0 {
 		return a, fmt.Errorf("%s is missing; restore it, or use a different --out for a new cluster", dir)
 	}
-	a.secret = []byte(auth.Generate() + "\n")
+	a.secret = []byte(nodeauth.Generate() + "\n")
 	if a.nodes, err = transport.NewAuthority("Troupe nodes"); err == nil {
 		a.clients, err = transport.NewAuthority("Troupe clients")
 	}

@@ -12,27 +12,27 @@ import (
 	"unsafe"
 
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 // loadSecret returns the cluster secret: the one that was given, the one in --tls-dir, or the user's default.
-func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret auth.Secret, err error) {
+func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret nodeauth.Secret, err error) {
 	value, file := flags.Lookup("cluster-secret"), flags.Lookup("cluster-secret-file")
 	flag := value
 	switch {
 	case value.Changed && file.Changed && inFile(value) == inFile(file):
 		return secret, errors.New("--cluster-secret and --cluster-secret-file cannot be combined")
 	case value.Changed && (!file.Changed || inFile(file)):
-		secret, err = auth.Parse(m.secret)
+		secret, err = nodeauth.Parse(m.secret)
 	case file.Changed:
 		flag = file
-		secret, err = auth.ReadFile(m.secretFile)
+		secret, err = nodeauth.ReadFile(m.secretFile)
 	case m.tlsDir != "":
 		flag = flags.Lookup("tls-dir")
-		secret, err = auth.ReadFile(filepath.Join(m.tlsDir, auth.FileName))
+		secret, err = nodeauth.ReadFile(filepath.Join(m.tlsDir, nodeauth.FileName))
 	default:
 		home, _ := os.UserHomeDir() // Default handles a missing home directory.
-		return auth.Default(home, m.Dir)
+		return nodeauth.Default(home, m.Dir)
 	}
 	if err != nil {
 		return secret, fmt.Errorf("--%s: %w", flag.Name, err)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -39,9 +39,9 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 		return nil
 	}
 	in := func(name string) string { return filepath.Join(m.tlsDir, name) }
-	_, err := os.Stat(in(auth.FileName))
+	_, err := os.Stat(in(nodeauth.FileName))
 	if err != nil {
-		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node", m.tlsDir, auth.FileName, errors.Unwrap(err))
+		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node", m.tlsDir, nodeauth.FileName, errors.Unwrap(err))
 	}
 	m.cert, m.key, m.ca = cmp.Or(m.cert, in(certFile)), cmp.Or(m.key, in(keyFile)), cmp.Or(m.ca, in(caFile))
 	for name, file := range map[string]string{"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile} {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
 const (
@@ -37,7 +37,7 @@ func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err er
 	if d.net.clusterID() != "" {
 		d.rediscover(background)
 		if err := d.attempts.awaitFirstRound(ctx); len(d.opts.Join) > 0 && allRefused(err) {
-			if errors.Is(err, auth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
+			if errors.Is(err, nodeauth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)
 			}
 			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)",
@@ -180,7 +180,7 @@ func allRefused(err error) bool {
 	for _, e := range flattenErrors(err) {
 		var refusal *membership.Refusal
 		switch {
-		case errors.As(e, &refusal), errors.Is(e, auth.ErrMismatch):
+		case errors.As(e, &refusal), errors.Is(e, nodeauth.ErrMismatch):
 			some = true
 		case errors.Is(e, membership.ErrSelf):
 		default:

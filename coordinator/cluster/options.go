@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
@@ -40,7 +40,7 @@ type Options struct {
 	// Discoverable lets other nodes on this machine find this one even though its GossipPort is fixed.
 	Discoverable bool
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
-	Secret auth.Secret
+	Secret nodeauth.Secret
 	TLS    *transport.TLS
 	BootstrapOptions
 	System *system.System

@@ -3,7 +3,7 @@ package config
 import (
 	"log/slog"
 
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -17,7 +17,7 @@ type Snapshot struct {
 	Engine      *engine.Config
 	Level       slog.Level // from loglevel
 	Persistence *Persistence
-	TLS         certs.Options
+	TLS         auth.TLSOptions
 	Users       acl.Stored // the Node derives Limits.Users from this
 	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
 	// compatibility with existing tools. Its reply cannot carry a warning, so the node logs one.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 )
 
 const reasonNoPassphrase = "passphrase-protected keys are not supported"
@@ -37,9 +37,9 @@ var tlsParameters = []parameter{
 	{name: "tls-client-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 }
 
-func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
+func (s *Store) tlsOptions(values map[*parameter]value) auth.TLSOptions {
 	get := func(name string) value { return values[s.params["tls-"+name]] }
-	return certs.Options{
+	return auth.TLSOptions{
 		CertFile: get("cert-file").text, KeyFile: get("key-file").text, CACertFile: get("ca-cert-file").text, CACertDir: get("ca-cert-dir").text,
 		AuthClients: get("auth-clients").text, Protocols: get("protocols").text, Ciphers: get("ciphers").text, Ciphersuites: get("ciphersuites").text,
 		SessionCaching: get("session-caching").n != 0, SessionCacheTimeout: time.Duration(get("session-cache-timeout").n) * time.Second,
@@ -54,7 +54,7 @@ func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (
 	}
 	o := s.tlsOptions(values)
 	_, err := o.Load()
-	if certErr, ok := errors.AsType[*certs.Error](err); ok {
+	if certErr, ok := errors.AsType[*auth.TLSError](err); ok {
 		return certErr.Setting, "Unable to update TLS configuration: " + oneLine(certErr.Reason)
 	}
 	return "", ""

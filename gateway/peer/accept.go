@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
@@ -34,7 +34,7 @@ func (n *Network) Serve(l net.Listener) {
 		<-n.ctx.Done()
 		l.Close()
 	})
-	server := &auth.Server{Secret: n.Secret, Purpose: auth.Peer, IsRecipient: n.isRecipient}
+	server := &nodeauth.Server{Secret: n.Secret, Purpose: nodeauth.Peer, IsRecipient: n.isRecipient}
 	n.wg.Go(func() {
 		var acceptErrors eventloop.AcceptErrorLog
 		for seq := 0; n.ctx.Err() == nil; seq++ {
@@ -55,7 +55,7 @@ func (n *Network) Serve(l net.Listener) {
 const acceptBackoff = 100 * time.Millisecond
 
 // accept authenticates a connection and hands it to an event loop, which is chosen round-robin by seq.
-func (n *Network) accept(server *auth.Server, c net.Conn, seq int) {
+func (n *Network) accept(server *nodeauth.Server, c net.Conn, seq int) {
 	remote, early := c.RemoteAddr().String(), !n.inCluster()
 	if n.ServerTLS != nil {
 		c = eventloop.TLSServerConn(c, n.ServerTLS)
@@ -68,7 +68,7 @@ func (n *Network) accept(server *auth.Server, c net.Conn, seq int) {
 		}
 		err = n.driver.Adopt(c, worker, n.openInbound)
 	}
-	if early && errors.Is(err, auth.ErrWrongRecipient) {
+	if early && errors.Is(err, nodeauth.ErrWrongRecipient) {
 		err = errNotMember
 	}
 	if err != nil && !errors.Is(err, io.EOF) && n.ctx.Err() == nil { // EOF usually comes from a port probe.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -194,7 +194,7 @@ func newFakePeer(t testing.TB) *fakePeer {
 			if err != nil {
 				return
 			}
-			server := auth.Server{Purpose: auth.Peer, IsRecipient: func(string) bool { return true }}
+			server := nodeauth.Server{Purpose: nodeauth.Peer, IsRecipient: func(string) bool { return true }}
 			if server.Accept(context.Background(), c) != nil {
 				continue
 			}

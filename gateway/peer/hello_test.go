@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -82,7 +82,7 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 		}
 	}
 	// This simulates a handshake that is relayed to a different node than the intended one.
-	if err := authenticate(t, dialUnauthenticated(t, n).Conn, nodes[1]); !errors.Is(err, auth.ErrWrongRecipient) {
+	if err := authenticate(t, dialUnauthenticated(t, n).Conn, nodes[1]); !errors.Is(err, nodeauth.ErrWrongRecipient) {
 		t.Errorf("got %v, want ErrWrongRecipient", err)
 	}
 	checkHealthy(t, nodes)

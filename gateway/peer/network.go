@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -55,7 +55,7 @@ type Options struct {
 	// OnPanic is called with the value of a panic that was recovered while serving a connection.
 	OnPanic func(p any)
 	// Secret authenticates every connection, with or without TLS.
-	Secret auth.Secret
+	Secret nodeauth.Secret
 	// ClientTLS and ServerTLS configure the two sides of mutual TLS. If they are nil, connections are not encrypted.
 	ClientTLS func(host string) *tls.Config
 	ServerTLS *tls.Config
@@ -333,7 +333,7 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 	}
 	handshake, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if err := n.Secret.Connect(handshake, c, auth.Peer, recipientName(m)); err != nil {
+	if err := n.Secret.Connect(handshake, c, nodeauth.Peer, recipientName(m)); err != nil {
 		return nil, err
 	}
 	d := n.env.Topology.Load()

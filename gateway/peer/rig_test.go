@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -399,7 +399,7 @@ func dial(t testing.TB, n *node) *rawConn {
 }
 
 func authenticate(t testing.TB, c net.Conn, n *node) error {
-	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Topology.Load().LocalMember()))
+	return nodeauth.Secret{}.Connect(t.Context(), c, nodeauth.Peer, recipientName(n.node.Env.Topology.Load().LocalMember()))
 }
 
 func dialUnauthenticated(t testing.TB, n *node) *rawConn {

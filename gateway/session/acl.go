@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -21,8 +21,8 @@ type Access struct {
 
 // AccessControl holds the node-local state of access control.
 type AccessControl struct {
-	Log    access.Log
-	logins access.LoginLimiter
+	Log    auth.DenialLog
+	logins auth.LoginLimiter
 	// Describe returns a client's CLIENT LIST line.
 	Describe func(s *Session) string
 	// SubscriptionsAllowed reports whether a client's user is permitted all of its current subscriptions.
@@ -187,8 +187,8 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 		s.UpdateInfo(0)
 	}
 	g := &s.Server.ACL
-	g.Log.Add(access.Entry{
-		Denial: access.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
+	g.Log.Add(auth.LogEntry{
+		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
 		Count:  1, At: time.Now().UnixMilli(), Client: g.Describe(s),
 	}, s.Server.Limits.Load().LogEntries)
 }

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/bench/freeport"
 )
 
@@ -79,7 +79,7 @@ func environment() []string {
 }
 
 // clusterSecret is shared by the nodes that this process starts, which keeps them separate from the user's own nodes.
-var clusterSecret = sync.OnceValue(auth.Generate)
+var clusterSecret = sync.OnceValue(nodeauth.Generate)
 
 // await calls ready until it succeeds, the process exits, or the time limit passes.
 func (p *program) await(ctx context.Context, limit time.Duration, ready func(context.Context) error) error {

@@ -15,11 +15,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -51,8 +51,8 @@ type Config struct {
 	PortGiven  bool // listen on Port; if false, listen on any free port
 	MaxConns   int  // maximum open connections; at least 2
 	Server     *session.Server
-	Secret     auth.Secret                              // signs login tokens; the zero value is random
-	Certs      *certs.Source                            // enables HTTPS unless nil
+	Secret     nodeauth.Secret                          // signs login tokens; the zero value is random
+	Certs      *auth.TLSSource                          // enables HTTPS unless nil
 	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
 	Log        *slog.Logger
 	Dir        string                        // directory of the node's change log, or "" if it has none

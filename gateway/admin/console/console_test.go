@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
+	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -57,7 +57,7 @@ func TestTokens(t *testing.T) {
 		return users
 	}
 	users, now := with("secret"), time.Now().Unix()
-	secret, err := auth.Parse(auth.Generate())
+	secret, err := nodeauth.Parse(nodeauth.Generate())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -19,8 +19,8 @@ import (
 // with redis_exporter.
 type guard struct {
 	srv    *session.Server
-	certs  *certs.Source
-	secret auth.Secret
+	certs  *auth.TLSSource
+	secret nodeauth.Secret
 }
 
 // handshake returns the node's TLS configuration with client certificates made optional, because monitoring systems

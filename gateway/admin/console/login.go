@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -38,8 +38,8 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	case session.ErrTooManyFailures:
 		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
-		srv.ACL.Log.Add(access.Entry{
-			Denial: access.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
+		srv.ACL.Log.Add(auth.LogEntry{
+			Denial: auth.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
 			Count:  1, At: time.Now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
 		}, srv.Limits.Load().LogEntries)
 		http.Error(w, "Wrong user name or password.", http.StatusForbidden)
@@ -51,7 +51,7 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 // newToken returns a token that consists of its expiry in Unix seconds, the user name, and a signature, so nodes need
 // not store it. A token becomes invalid early if the user is disabled or deleted, or its passwords change.
 func (g *guard) newToken(users *acl.Users, u *acl.User, until int64) string {
-	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(auth.ConsoleTokens), u))
+	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(nodeauth.ConsoleTokens), u))
 	fmt.Fprint(mac, until)
 	return fmt.Sprintf("%d.%x.%s", until, u.Name, hex.EncodeToString(mac.Sum(nil)))
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
@@ -57,22 +57,22 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // mergeDenials merges this node's entries with those of the peers that responded, newest first.
-func mergeDenials(srv *session.Server, a session.PeerReplies) []access.Entry {
+func mergeDenials(srv *session.Server, a session.PeerReplies) []auth.LogEntry {
 	list := srv.ACL.Log.Entries()
 	for i := range a {
 		var v []reply.Value
 		reply.Elements(a[i].Reply, func(next reply.Value) { v = append(v, next) })
 		for ; len(v) >= denialFields; v = v[denialFields:] {
-			denial := access.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk), User: string(v[5].Bulk)}
-			list = append(list, access.Entry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
+			denial := auth.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk), User: string(v[5].Bulk)}
+			list = append(list, auth.LogEntry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b access.Entry) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(list, func(a, b auth.LogEntry) int { return cmp.Compare(a.At, b.At) })
 	slices.Reverse(list)
 	return list
 }
 
-func writeDenials(w *reply.Writer, list []access.Entry) {
+func writeDenials(w *reply.Writer, list []auth.LogEntry) {
 	now := time.Now().UnixMilli()
 	w.Array(len(list))
 	for _, e := range list {

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -79,7 +79,7 @@ func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	plain := &net.Dialer{Timeout: replyTimeout}
 	dial := plain.DialContext
 	if o.url.Scheme == "rediss" || o.srv.Config.Value("tls-replication") == "yes" {
-		config, err := certs.ClientConfig(o.srv.Config.Value)
+		config, err := auth.ClientTLSConfig(o.srv.Config.Value)
 		if err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-package certs
+package auth
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Options holds the tls-* settings. Each field corresponds to the setting of the same name, such as tls-cert-file.
-type Options struct {
+// TLSOptions holds the tls-* settings. Each field corresponds to the setting of the same name, such as tls-cert-file.
+type TLSOptions struct {
 	CertFile, KeyFile     string
 	CACertFile, CACertDir string
 	AuthClients           string // yes, no or optional
@@ -24,13 +24,13 @@ type Options struct {
 	SessionCacheTimeout   time.Duration
 }
 
-// Error reports an invalid TLS setting.
-type Error struct{ Setting, Reason string }
+// TLSError reports an invalid TLS setting.
+type TLSError struct{ Setting, Reason string }
 
-func (e *Error) Error() string { return e.Setting + ": " + e.Reason }
+func (e *TLSError) Error() string { return e.Setting + ": " + e.Reason }
 
-// Load reads the certificate files and returns a server configuration. Any error is of type *Error.
-func (o *Options) Load() (*tls.Config, error) {
+// Load reads the certificate files and returns a server configuration. Any error is of type *TLSError.
+func (o *TLSOptions) Load() (*tls.Config, error) {
 	c := &tls.Config{
 		SessionTicketsDisabled:      !o.SessionCaching || o.SessionCacheTimeout == 0,
 		DynamicRecordSizingDisabled: true, // small records would cost one system call each
@@ -45,16 +45,16 @@ func (o *Options) Load() (*tls.Config, error) {
 
 func readFile(setting, name string) ([]byte, error) {
 	if name == "" {
-		return nil, &Error{setting, "this file is required for TLS; run `troupe cert` to generate the required files"}
+		return nil, &TLSError{setting, "this file is required for TLS; run `troupe cert` to generate the required files"}
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
-		return nil, &Error{setting, fmt.Sprintf("%s: %v", name, errors.Unwrap(err))}
+		return nil, &TLSError{setting, fmt.Sprintf("%s: %v", name, errors.Unwrap(err))}
 	}
 	return text, nil
 }
 
-func (o *Options) loadCertificate(c *tls.Config) error {
+func (o *TLSOptions) loadCertificate(c *tls.Config) error {
 	cert, err := readFile("tls-cert-file", o.CertFile)
 	if err != nil {
 		return err
@@ -66,16 +66,16 @@ func (o *Options) loadCertificate(c *tls.Config) error {
 	pair, err := tls.X509KeyPair(cert, key)
 	switch {
 	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-		return &Error{"tls-key-file", "passphrase-protected keys are not supported; remove the passphrase with `openssl pkey -in " + o.KeyFile + "`"}
+		return &TLSError{"tls-key-file", "passphrase-protected keys are not supported; remove the passphrase with `openssl pkey -in " + o.KeyFile + "`"}
 	case err != nil:
-		return &Error{"tls-cert-file", fmt.Sprintf("cannot load %s with key %s: %v", o.CertFile, o.KeyFile, err)}
+		return &TLSError{"tls-cert-file", fmt.Sprintf("cannot load %s with key %s: %v", o.CertFile, o.KeyFile, err)}
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return nil
 }
 
 // caFiles returns the files that may contain CA certificates: CACertFile, followed by the entries of CACertDir.
-func (o *Options) caFiles() []string {
+func (o *TLSOptions) caFiles() []string {
 	names := []string{o.CACertFile}
 	entries, _ := os.ReadDir(o.CACertDir) // loadClientCAs reports an unreadable directory
 	for _, e := range entries {
@@ -84,7 +84,7 @@ func (o *Options) caFiles() []string {
 	return names
 }
 
-func (o *Options) loadClientCAs(c *tls.Config) error {
+func (o *TLSOptions) loadClientCAs(c *tls.Config) error {
 	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
 	c.ClientCAs = x509.NewCertPool() // the system's CAs are never trusted for client certificates
 	inFile, inDir := false, false
@@ -96,22 +96,22 @@ func (o *Options) loadClientCAs(c *tls.Config) error {
 	}
 	switch {
 	case o.CACertFile != "" && !inFile:
-		return &Error{"tls-ca-cert-file", o.CACertFile + " is unreadable or contains no certificate"}
+		return &TLSError{"tls-ca-cert-file", o.CACertFile + " is unreadable or contains no certificate"}
 	case o.CACertDir != "" && !inDir:
-		return &Error{"tls-ca-cert-dir", o.CACertDir + " is unreadable or contains no certificate"}
+		return &TLSError{"tls-ca-cert-dir", o.CACertDir + " is unreadable or contains no certificate"}
 	case c.ClientAuth != tls.NoClientCert && !inFile && !inDir:
-		return &Error{"tls-ca-cert-file", "specify the CA that signs client certificates, or set tls-auth-clients to no"}
+		return &TLSError{"tls-ca-cert-file", "specify the CA that signs client certificates, or set tls-auth-clients to no"}
 	}
 	return nil
 }
 
-func (o *Options) applyVersions(c *tls.Config) error {
+func (o *TLSOptions) applyVersions(c *tls.Config) error {
 	var all []uint16
 	for word := range strings.FieldsSeq(strings.ToLower(o.Protocols)) {
 		all = append(all, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
 	}
 	if slices.Contains(all, 0) {
-		return &Error{"tls-protocols", "must be TLSv1.2, TLSv1.3 or both"}
+		return &TLSError{"tls-protocols", "must be TLSv1.2, TLSv1.3 or both"}
 	}
 	if c.MinVersion = tls.VersionTLS12; len(all) > 0 {
 		c.MinVersion, c.MaxVersion = slices.Min(all), slices.Max(all)
@@ -138,10 +138,10 @@ var (
 
 // applyCiphers parses the OpenSSL cipher lists. It rejects syntax that it does not understand, because that syntax
 // might be intended to exclude a cipher.
-func (o *Options) applyCiphers(c *tls.Config) error {
+func (o *TLSOptions) applyCiphers(c *tls.Config) error {
 	for _, name := range []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"} {
 		if o.Ciphersuites != "" && !strings.Contains(o.Ciphersuites, name) {
-			return &Error{"tls-ciphersuites", "TLS 1.3 cipher suites such as " + name + " cannot be disabled; remove this setting"}
+			return &TLSError{"tls-ciphersuites", "TLS 1.3 cipher suites such as " + name + " cannot be disabled; remove this setting"}
 		}
 	}
 	allowed, forbidden := map[string]bool{}, map[string]bool{}
@@ -156,7 +156,7 @@ func (o *Options) applyCiphers(c *tls.Config) error {
 		case strings.Contains(name, "-") || slices.Contains(emptyCipherGroups, name):
 			into[name] = true
 		default:
-			return &Error{"tls-ciphers", word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}
+			return &TLSError{"tls-ciphers", word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}
 		}
 	}
 	for name, id := range cipherSuites {
@@ -165,7 +165,7 @@ func (o *Options) applyCiphers(c *tls.Config) error {
 		}
 	}
 	if len(c.CipherSuites) == 0 {
-		return &Error{"tls-ciphers", "none of these ciphers is supported; use ECDHE with GCM or CHACHA20"}
+		return &TLSError{"tls-ciphers", "none of these ciphers is supported; use ECDHE with GCM or CHACHA20"}
 	}
 	return nil
 }

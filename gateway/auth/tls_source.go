@@ -1,4 +1,4 @@
-package certs
+package auth
 
 import (
 	"crypto/tls"
@@ -10,21 +10,22 @@ import (
 	"time"
 )
 
-// Source provides the current server TLS configuration. It is safe for concurrent use.
-type Source struct {
+// TLSSource provides the current server TLS configuration. It is safe for concurrent use.
+type TLSSource struct {
 	log     *slog.Logger
-	options atomic.Pointer[Options]
+	options atomic.Pointer[TLSOptions]
 
 	mu            sync.Mutex
 	config        *tls.Config
-	loadedOptions Options   // options used by the last load attempt
-	stamps        string    // result of fileStamps at the last load attempt
-	loadedAt      time.Time // time of the last load attempt
+	loadedOptions TLSOptions // options used by the last load attempt
+	stamps        string     // result of fileStamps at the last load attempt
+	loadedAt      time.Time  // time of the last load attempt
 }
 
-// NewSource loads the initial configuration and returns a Source. It fails with the *Error from Options.Load.
-func NewSource(o Options, log *slog.Logger) (s *Source, err error) {
-	s = &Source{log: log, loadedOptions: o, stamps: o.fileStamps(), loadedAt: time.Now()}
+// NewTLSSource loads the initial configuration and returns a TLSSource. It fails with the *TLSError from
+// TLSOptions.Load.
+func NewTLSSource(o TLSOptions, log *slog.Logger) (s *TLSSource, err error) {
+	s = &TLSSource{log: log, loadedOptions: o, stamps: o.fileStamps(), loadedAt: time.Now()}
 	s.Set(o)
 	if s.config, err = o.Load(); err != nil {
 		return nil, err
@@ -33,13 +34,13 @@ func NewSource(o Options, log *slog.Logger) (s *Source, err error) {
 }
 
 // Set changes the options for subsequent handshakes.
-func (s *Source) Set(o Options) { s.options.Store(&o) }
+func (s *TLSSource) Set(o TLSOptions) { s.options.Store(&o) }
 
 // Config returns the configuration for one handshake. The caller must not modify it. Config reloads the files if they
 // have changed, and keeps the previous configuration while the new files are unusable, for example when a certificate
 // has been written but its key has not. TLS sessions cannot be resumed across a reload, so they expire when the CA
 // changes, and after SessionCacheTimeout.
-func (s *Source) Config() *tls.Config {
+func (s *TLSSource) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := *s.options.Load()
@@ -57,10 +58,10 @@ func (s *Source) Config() *tls.Config {
 }
 
 // NotAfter returns the expiry time of the current certificate.
-func (s *Source) NotAfter() time.Time { return s.Config().Certificates[0].Leaf.NotAfter }
+func (s *TLSSource) NotAfter() time.Time { return s.Config().Certificates[0].Leaf.NotAfter }
 
 // fileStamps returns a string that changes whenever one of the certificate files changes.
-func (o *Options) fileStamps() string {
+func (o *TLSOptions) fileStamps() string {
 	var b []byte
 	for _, name := range append(o.caFiles(), o.CertFile, o.KeyFile) {
 		if info, err := os.Stat(name); err == nil {

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"slices"
@@ -18,22 +18,22 @@ const (
 // Denial describes a denied request, using the fields of ACL LOG.
 type Denial struct{ Reason, Context, Object, User string }
 
-// Entry is an entry of ACL LOG.
-type Entry struct {
+// LogEntry is an entry of ACL LOG.
+type LogEntry struct {
 	Denial
 	Count  int64
 	At     int64  // time of the latest occurrence, in Unix milliseconds
 	Client string // CLIENT LIST line of the latest client to be denied
 }
 
-// Log holds the most recent denials. The zero value is an empty log, and a Log is safe for concurrent use.
-type Log struct {
+// DenialLog holds the most recent denials. The zero value is an empty log, and a DenialLog is safe for concurrent use.
+type DenialLog struct {
 	mu      sync.Mutex
-	entries []Entry // oldest first
+	entries []LogEntry // oldest first
 }
 
 // Add appends an entry or merges it with a recent identical one. It keeps at most limit entries.
-func (l *Log) Add(e Entry, limit int64) {
+func (l *DenialLog) Add(e LogEntry, limit int64) {
 	e.User = strings.Clone(e.User[:min(len(e.User), maxUserNameBytes)])
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,14 +51,14 @@ func (l *Log) Add(e Entry, limit int64) {
 }
 
 // Entries returns a copy of all entries, oldest first.
-func (l *Log) Entries() []Entry {
+func (l *DenialLog) Entries() []LogEntry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.entries)
 }
 
 // Reset removes all entries.
-func (l *Log) Reset() {
+func (l *DenialLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries = nil

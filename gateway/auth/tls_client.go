@@ -1,4 +1,4 @@
-package certs
+package auth
 
 import (
 	"crypto/tls"
@@ -6,11 +6,11 @@ import (
 	"os"
 )
 
-// ClientConfig returns the TLS configuration for outgoing connections to another server, as used by imports and
+// ClientTLSConfig returns the TLS configuration for outgoing connections to another server, as used by imports and
 // MIGRATE. The setting function looks up a setting by name. The node trusts the system's certificate authorities as
 // well as its configured ones. Unlike Redis, it verifies that the server's certificate matches the host name.
-func ClientConfig(setting func(name string) string) (*tls.Config, error) {
-	o := Options{
+func ClientTLSConfig(setting func(name string) string) (*tls.Config, error) {
+	o := TLSOptions{
 		CertFile: setting("tls-client-cert-file"), KeyFile: setting("tls-client-key-file"),
 		CACertFile: setting("tls-ca-cert-file"), CACertDir: setting("tls-ca-cert-dir"), Protocols: setting("tls-protocols"),
 	}

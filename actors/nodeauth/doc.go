@@ -1,4 +1,4 @@
-// Package auth authenticates the connections between nodes with the cluster secret.
+// Package nodeauth authenticates the connections between nodes with the cluster secret.
 //
 // The secret never leaves the process. HKDF-SHA256 derives one key from it for each Purpose. Gossip packets are
 // encrypted with one of these keys, and every TCP connection between nodes starts with this handshake:
@@ -16,4 +16,4 @@
 // The handshake is required with TLS too, so a certificate alone never makes its holder a node, even if one authority
 // signs the certificates of both nodes and clients. Without TLS only the start of a connection is authenticated: an
 // attacker who can read or change packets in transit can read or take over the connection.
-package auth
+package nodeauth

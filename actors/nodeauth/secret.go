@@ -1,4 +1,4 @@
-package auth
+package nodeauth
 
 import (
 	"crypto/hkdf"
