@@ -85,20 +85,27 @@ const TableBytes = 8
 
 // NewArena returns an empty arena. Its memory is returned to the pool on Close, or when the arena is garbage collected.
 func NewArena() *Arena {
-	a := &Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
+	a := &Arena{}
+	a.init()
+	return a
+}
+
+// init makes a an empty arena. It must work in place, because the cleanup belongs to the arena's address: a copy would
+// lose its pages as soon as the original was garbage collected.
+func (a *Arena) init() {
+	*a = Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
 	a.maxPages = maxPages
 	for i := range a.partial {
 		a.partial[i] = noPage
 	}
 	a.cleanup = runtime.AddCleanup(a, (*arenaResources).release, a.resources)
-	return a
 }
 
-// Close releases all of the arena's memory and invalidates every Ref.
+// Close releases all of the arena's memory and invalidates every Ref. The arena is then empty and can be used again.
 func (a *Arena) Close() {
 	a.cleanup.Stop()
 	a.resources.release()
-	*a = *NewArena()
+	a.init()
 }
 
 // Used returns the size in bytes of all live records, rounded up to their block sizes.
