@@ -255,7 +255,7 @@ func (c *trackingTable) clearForFlush(ks *keyspace.Keyspace) {
 	readers, order := c.readers, c.order
 	c.readers, c.order = nil, nil
 	n := int64(c.total)
-	c.total = 0
+	c.total, c.nameBytes = 0, 0
 	c.node.Keys.Add(-int64(len(readers)))
 	c.node.Readers.Add(-n)
 	if !ks.Journaling() {
