@@ -35,7 +35,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 				e.Close()
 			}
 			e.Adopt(ks, changelog.Retained, time.Now().UnixMilli())
-			countKeys(e)
+			e.PublishKeyCount()
 			e.Open(e.Epoch())
 			e.Flush()
 		}

@@ -144,7 +144,7 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 			"shard", h.Index, "epoch", a.Epoch, "move", a.SourceMoveID, "bytes", e.ImportProgress().Bytes)
 		return
 	}
-	countKeys(e)
+	e.PublishKeyCount()
 	e.Open(a.Epoch)
 	h.SetRemotePrimary(0)
 }
@@ -155,16 +155,6 @@ func (n *Node) claimRecovered(shard int) RecoveredShard {
 		return RecoveredShard{}
 	}
 	return n.o.RecoverShard(shard)
-}
-
-// countKeys publishes the key count of a newly opened shard, so that the number of lost keys is known if the node fails
-// before the next Tick.
-func countKeys(e *engine.Engine) {
-	keys := 0
-	for db := range keyspace.Databases {
-		keys += e.KS.Len(db)
-	}
-	e.Stats.Keys.Store(int64(keys))
 }
 
 // closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it

@@ -75,7 +75,7 @@ const fixedStatCount = 10
 // AddEngine adds the statistics of a shard to which the caller has exclusive access. Averages are weighted by the
 // number of keys that they cover.
 func (f *Stats) AddEngine(e *engine.Engine) {
-	watched, waiting := e.WatchedAndBlocked()
+	watched, waiting := e.Watched(), e.Waiting()
 	f.Changes += e.Changes
 	f.AddReport(e.CounterReport())
 	used, resident := e.MemoryUsage()

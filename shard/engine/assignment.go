@@ -21,25 +21,25 @@ type assignment struct {
 const sealOwner = 1
 
 // serves reports whether the shard is open under the given epoch. Epoch 0 matches any epoch.
-func (t *assignment) serves(epoch uint64) bool {
-	return !t.closed && (epoch == 0 || epoch == t.epoch)
+func (a *assignment) serves(epoch uint64) bool {
+	return !a.closed && (epoch == 0 || epoch == a.epoch)
 }
 
 // Closed reports whether the shard is closed, which means that this node does not serve it.
-func (e *Engine) Closed() bool { return e.closed }
+func (e *Engine) Closed() bool { return e.assignment.closed }
 
 // Epoch returns the epoch under which the shard serves or last served.
-func (e *Engine) Epoch() uint64 { return e.epoch }
+func (e *Engine) Epoch() uint64 { return e.assignment.epoch }
 
 // Open makes the shard serve under the given epoch. WATCH versions restart above all versions of earlier epochs,
 // including those issued by a previous incarnation, so no WATCH from an earlier epoch can succeed.
 func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
-	e.closed, e.epoch = false, epoch
-	if e.changes != nil {
-		e.changes.Open(epoch, e.origin.from, e.origin.move)
+	e.assignment.closed, e.assignment.epoch = false, epoch
+	if e.outbox.log != nil {
+		e.outbox.log.Open(epoch, e.transfers.origin.from, e.transfers.origin.move)
 	}
-	e.versions = max(e.versions, min(epoch, maxEpoch)<<epochShift)
+	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 }
 
 // Seal starts holding back commands and sagas on behalf of a move, and wounds the running sagas so that they roll back.
@@ -58,10 +58,10 @@ const (
 
 // Seal is like Engine.Seal, on behalf of s.
 func (s Sealer) Seal(e *Engine) {
-	if e.sealers |= s; e.sealing {
+	if e.assignment.sealers |= s; e.assignment.sealing {
 		return
 	}
-	e.sealing = true
+	e.assignment.sealing = true
 	e.locks.Acquire(locks.Key{All: true}, sealOwner)
 	e.woundForSeal()
 }
@@ -75,8 +75,8 @@ func (e *Engine) Unseal() { SealForMove.Unseal(e) }
 
 // Unseal is like Engine.Unseal, on behalf of s.
 func (s Sealer) Unseal(e *Engine) {
-	if e.sealers &^= s; e.sealing && e.sealers == 0 {
-		e.sealing = false
+	if e.assignment.sealers &^= s; e.assignment.sealing && e.assignment.sealers == 0 {
+		e.assignment.sealing = false
 		e.locks.Release(sealOwner)
 		e.runUnblocked()
 	}
@@ -86,27 +86,28 @@ func (s Sealer) Unseal(e *Engine) {
 // watches, because gateways learn from the topology that they must register them again. It also drops all sagas, whose
 // changes are discarded along with the data.
 func (e *Engine) Close() {
-	if e.changes != nil && !e.closed {
-		e.changes.Close()
+	if e.outbox.log != nil && !e.assignment.closed {
+		e.outbox.log.Close()
 	}
-	e.closed = true
-	e.retireCounters()
+	e.assignment.closed = true
+	e.counters.retire(e.KS)
 	e.breakFeed()
 	e.dropBranches()
-	e.waiting, e.watched = map[watchKey]*waitQueue{}, map[watchKey]*watchEntry{}
+	e.blocked.clear()
+	e.watches.clear()
 	e.tracking.invalidateAll() // the new primary does not know which clients have cached the keys
-	e.sealers.Unseal(e)
+	e.assignment.sealers.Unseal(e)
 	e.runUnblocked()
 }
 
 // RejectWaiters rejects the commands that are waiting for locks. It is called when the node may no longer serve,
 // because the lock holders might never finish.
 func (e *Engine) RejectWaiters() {
-	e.rejectingWaiters = true
+	e.assignment.rejectingWaiters = true
 	for _, refuse := range e.locks.RemoveCommands() {
 		refuse()
 	}
-	e.rejectingWaiters = false
+	e.assignment.rejectingWaiters = false
 	e.runUnblocked()
 }
 
@@ -118,5 +119,5 @@ func (e *Engine) woundForSeal() {
 
 // Importing reports whether the shard is importing the data of the given move, or of any move if move is 0.
 func (e *Engine) Importing(move uint64) bool {
-	return e.imports != nil && (move == 0 || e.imports.move == move)
+	return e.transfers.imports != nil && (move == 0 || e.transfers.imports.move == move)
 }

@@ -11,31 +11,6 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// branches tracks the sagas that are active on this shard.
-type branches struct {
-	coordinators Coordinators
-	shard        int
-	live         locks.SagaMap[SagaID, branch]
-	writers      int          // number of live branches that are not read-only
-	running      *branch      // the branch whose steps are running now
-	request      Request      // scratch
-	writer       reply.Writer // scratch
-	discarded    []byte       // buffer for replies that are discarded
-	spare        *branch      // free list
-	spares       int
-	inDoubt      int   // number of branches in doubt
-	lastTick     int64 // time of the last Tick, by this node's clock
-	*scratch
-}
-
-// scratch holds buffers that only a few tasks need.
-type scratch struct {
-	each       [][]byte                     // for StepEach
-	slots      [keyspace.MaxPrefetch]uint16 // slots of the next keys of a StepEach
-	holders    []uint64
-	prefetcher keyspace.Prefetcher
-}
-
 // branch is the state of one saga on this shard: the keys that it has locked and the changes that it has made. It
 // exists until the saga commits or aborts.
 type branch struct {
@@ -57,7 +32,6 @@ type branch struct {
 	deferredReady []keyspace.Key // ready keys whose waiters must wait for this saga; see precedingSaga
 	events        []pendingEvent
 	expired       []keyspace.Key // keys that expired during the saga
-
 }
 
 // pendingEvent is a keyspace event that is held back until its command or saga commits.
@@ -81,9 +55,9 @@ func (e *Engine) SagaCount() int { return e.branches.live.Len() }
 func (e *Engine) HandleTask(t *Task) {
 	b := e.branches.live.Get(t.Saga)
 	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
-		e.markCountsDirty() // before any effect of the task becomes visible
+		e.keyCounts.markDirty() // before any effect of the task becomes visible
 	}
-	e.advance(t.Now)
+	e.clock.advance(e.KS, t.Now)
 	switch {
 	case t.Kind == TaskRun:
 		e.startTask(b, t)
@@ -101,7 +75,7 @@ func (e *Engine) HandleTask(t *Task) {
 // startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
-	case !e.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
+	case !e.assignment.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
 		t.finish(WrongNode)
 		return
 	case b != nil && b.attempt == 0:
@@ -115,7 +89,7 @@ func (e *Engine) startTask(b *branch, t *Task) {
 			t.finish(WrongNode)
 			return
 		}
-		b = e.newBranch(t.Saga, t.Attempt, t.ReadOnly)
+		b = e.branches.add(t.Saga, t.Attempt, t.ReadOnly)
 	}
 	if b.readOnly && !t.ReadOnly {
 		b.readOnly = false
@@ -123,37 +97,6 @@ func (e *Engine) startTask(b *branch, t *Task) {
 	}
 	e.lockAndRun(b, t)
 }
-
-// newBranch creates and registers a branch.
-func (e *Engine) newBranch(saga SagaID, attempt uint64, readOnly bool) *branch {
-	b := e.branches.spare
-	if b != nil {
-		e.branches.spare, b.next = b.next, nil
-		e.branches.spares--
-	} else {
-		b = &branch{}
-	}
-	b.saga, b.attempt, b.readOnly = saga, attempt, readOnly
-	e.branches.live.Put(saga, b)
-	if !readOnly {
-		e.branches.writers++
-	}
-	return b
-}
-
-// remove unregisters a branch that is ending.
-func (s *branches) remove(b *branch) {
-	s.live.Delete(b.saga)
-	if !b.readOnly {
-		s.writers--
-	}
-	if b.inDoubt {
-		s.inDoubt--
-	}
-}
-
-// maxSpare limits the number of branches kept for reuse.
-const maxSpare = 256
 
 // lockAndRun requests a task's locks and runs the task once it holds them. A lock on all keys subsumes every other
 // lock.
@@ -243,7 +186,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	}
 	if e.KS.ExpiredTotal() != before {
 		e.notifyRecorders()
-		e.appendLog()
+		e.outbox.appendLog()
 	}
 }
 
@@ -263,19 +206,19 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	if b.readOnly && !t.locksAllKeys() {
 		e.expireSharedKeys(t)
 	}
-	result, ready := Failed, len(e.ready)
+	result, ready := Failed, len(e.blocked.ready)
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
-		b.ready = append(b.ready, e.ready[ready:]...)
-		e.ready = e.ready[:ready]
+		b.ready = append(b.ready, e.blocked.ready[ready:]...)
+		e.blocked.ready = e.blocked.ready[:ready]
 		t.finish(result)
 	}()
-	e.beginSaga()
-	defer e.endSaga(b) // runs before t.finish, which may prepare the saga and log its changes
-	if e.feed != nil {
-		e.feed.BeginSagaTask()
-		defer e.feed.EndSagaTask(b.feedID(), b.readOnly)
+	e.outbox.beginSaga()
+	defer e.outbox.endSaga(b) // runs before t.finish, which may prepare the saga and log its changes
+	if e.outbox.feed != nil {
+		e.outbox.feed.BeginSagaTask()
+		defer e.outbox.feed.EndSagaTask(b.feedID(), b.readOnly)
 	}
 	w := &e.branches.writer
 	*w = reply.Writer{Proto: t.Proto, Buf: t.Out, Budget: t.Budget}
@@ -326,10 +269,10 @@ const maxDiscardBuffer = 16 << 10
 func (e *Engine) prefetch(steps []SagaStep) {
 	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
 		if s := &steps[i]; s.Key > 0 && s.Each == nil {
-			e.branches.prefetcher.Add(e.KS, s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
+			e.branches.scratch.prefetcher.Add(e.KS, s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
 		}
 	}
-	e.branches.prefetcher.Fetch()
+	e.branches.scratch.prefetcher.Fetch()
 }
 
 func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
@@ -359,7 +302,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		s.Wait.Args = func([]byte) [][]byte { return args }
 	}
 	if s.Position > 0 {
-		e.WaitAt(&k, s.Wait, s.Position)
+		e.blocked.insert(&k, s.Wait, s.Position)
 	} else {
 		e.Wait(&k, s.Wait)
 	}
@@ -375,10 +318,10 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	e.branches.remove(b)
 	if kind == TaskCommit {
 		e.KS.Commit(&b.journal)
-		e.commitBranch(b)
-		e.ready = append(e.ready, b.ready...)
+		e.outbox.commitBranch(b)
+		e.blocked.ready = append(e.blocked.ready, b.ready...)
 	} else {
-		e.rollbackBranch(e.KS, b)
+		e.outbox.rollbackBranch(e.KS, b)
 		for i := range b.expired { // other sagas that share the key may have seen it expire
 			e.KS.Peek(&b.expired[i])
 		}
@@ -386,22 +329,18 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	}
 	e.releaseLocks(b.saga)
 	if kind != TaskRetry {
-		e.ready = append(e.ready, b.recheck...)
+		e.blocked.ready = append(e.blocked.ready, b.recheck...)
 	}
-	e.ready = append(e.ready, b.deferredReady...)
-	if e.branches.spares < maxSpare {
-		*b = branch{journal: b.journal, logged: b.logged, next: e.branches.spare}
-		e.branches.spare = b
-		e.branches.spares++
-	}
-	if len(e.ready) > 0 {
+	e.blocked.ready = append(e.blocked.ready, b.deferredReady...)
+	e.branches.recycle(b)
+	if len(e.blocked.ready) > 0 {
 		e.ServeReady()
 	}
 }
 
 // dropBranches ends all branches of a closed shard. Their changes are either lost or on another node.
 func (e *Engine) dropBranches() {
-	for _, id := range e.sagaIDs() {
+	for _, id := range e.branches.sagaIDs() {
 		b := e.branches.live.Get(id)
 		e.branches.remove(b)
 		e.locks.Release(uint64(id))
@@ -410,13 +349,4 @@ func (e *Engine) dropBranches() {
 			b.waitingTask.finish(WrongNode)
 		}
 	}
-}
-
-// sagaIDs returns the IDs of the active sagas, sorted so that map iteration order has no effect.
-func (e *Engine) sagaIDs() (ids []SagaID) {
-	for id := range e.branches.live.All() {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
 }

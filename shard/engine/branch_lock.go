@@ -13,41 +13,30 @@ import (
 // reportBlocked wounds the younger sagas that block b, and notifies b's coordinator that b is waiting. A saga that is
 // both wounded and waiting may be part of a deadlock, and aborts.
 func (e *Engine) reportBlocked(b *branch) {
-	b.lastNotified = e.resendClock()
+	b.lastNotified = e.clock.resendTime(e.KS)
 	for _, key := range e.locks.WaitingFor(uint64(b.saga)) {
 		e.woundHolders(key, uint64(b.saga))
 	}
 	if e.locks.WaitingFor(uint64(b.saga)) != nil {
-		e.notifyCoordinator(&SagaResponse{Kind: ResponseWaiting, Saga: b.saga, Attempt: b.attempt})
+		e.branches.notifyCoordinator(&SagaResponse{Kind: ResponseWaiting, Saga: b.saga, Attempt: b.attempt})
 	}
 }
 
 // woundHolders wounds the sagas that hold key and are younger than waiter.
 func (e *Engine) woundHolders(key locks.Key, waiter uint64) {
-	e.branches.holders = e.locks.Holders(e.branches.holders[:0], key, waiter)
-	for _, holder := range e.branches.holders {
+	e.branches.scratch.holders = e.locks.Holders(e.branches.scratch.holders[:0], key, waiter)
+	for _, holder := range e.branches.scratch.holders {
 		if holder > waiter {
-			e.wound(SagaID(holder))
+			e.branches.wound(SagaID(holder))
 		}
 	}
-}
-
-func (e *Engine) wound(saga SagaID) {
-	if b := e.branches.live.Get(saga); b != nil {
-		e.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
-	}
-}
-
-func (e *Engine) notifyCoordinator(a *SagaResponse) {
-	a.Shard = e.branches.shard
-	e.branches.coordinators.Respond(a)
 }
 
 // grantKey locks k for a blocked client's saga, ahead of any lock waiters. No saga may hold the key.
 func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 	key := *k
 	key.Name = slices.Clone(k.Name)
-	b := e.newBranch(saga, 0, false)
+	b := e.branches.add(saga, 0, false)
 	b.recheck = append(b.recheck, key)
 	e.locks.ForceAcquire(lockOf(k), uint64(saga))
 	return b
@@ -56,7 +45,7 @@ func (e *Engine) grantKey(saga SagaID, k *keyspace.Key) *branch {
 // woundIfOlderWaits wounds a saga that was granted key ahead of an older waiting saga.
 func (e *Engine) woundIfOlderWaits(saga SagaID, key locks.Key) {
 	if e.locks.HasOlderWaiter(key, uint64(saga)) {
-		e.wound(saga)
+		e.branches.wound(saga)
 	}
 }
 
@@ -83,7 +72,7 @@ func (e *Engine) runUnblocked() {
 		}
 		if w.Run != nil {
 			w.Run()
-			if len(e.ready) > 0 {
+			if len(e.blocked.ready) > 0 {
 				e.ServeReady()
 			}
 			continue
@@ -98,32 +87,24 @@ func (e *Engine) runUnblocked() {
 // has been offered a key. The previous notification may have been lost.
 const resendAfter = 1000
 
-// resendClock returns the time used to schedule resends, by this node's clock.
-func (e *Engine) resendClock() int64 {
-	if e.branches.lastTick == 0 {
-		return e.KS.Now()
-	}
-	return e.branches.lastTick
-}
-
 // overdue reports whether timeout has passed since at, or the clock has been set back.
 func overdue(now, at, timeout int64) bool { return now-at >= timeout || at > now }
 
 // resendNotifications repeats the notifications to which coordinators have not reacted within resendAfter.
 func (e *Engine) resendNotifications(now int64) {
-	if e.sealing {
+	if e.assignment.sealing {
 		e.woundForSeal()
 	}
 	if e.SagaCount() == 0 {
 		return
 	}
 	e.runUnblocked() // in case a bug cut the previous call short
-	for _, id := range e.sagaIDs() {
+	for _, id := range e.branches.sagaIDs() {
 		switch b := e.branches.live.Get(id); {
 		case !overdue(now, b.lastNotified, resendAfter):
 		case b.offer != nil:
 			b.lastNotified = now
-			e.notifyCoordinator(b.offer)
+			e.branches.notifyCoordinator(b.offer)
 		case b.waitingTask != nil:
 			e.reportBlocked(b)
 		}

@@ -59,34 +59,34 @@ func (c *NodeCounters) Reset() (resets uint64) {
 	return c.update(func(s *closedCounters) { *s = closedCounters{resets: s.resets + 1} }).resets
 }
 
-// counterState connects a shard's counters to those of its node.
-type counterState struct {
-	nodeCounters *NodeCounters // nil if the shard belongs to no node
-	resets       uint64        // the last reset that the shard has applied
+// shardCounters connects a shard's counters, which its keyspace holds, to those of its node.
+type shardCounters struct {
+	node   *NodeCounters // nil if the shard belongs to no node
+	resets uint64        // the last reset that the shard has applied
+}
+
+// retire moves the counters of a shard that is being closed to its node.
+func (c *shardCounters) retire(ks *keyspace.Keyspace) {
+	if c.node == nil {
+		return
+	}
+	c.node.update(func(s *closedCounters) {
+		if c.resets == s.resets {
+			s.sum = s.sum.Plus(ks.Counters())
+		}
+	})
+	ks.ResetCounters()
 }
 
 // CounterReport returns the counters of the shard and of the shards that its node has closed.
 func (e *Engine) CounterReport() CounterReport {
-	report := e.nodeCounters.Report()
-	report.Resets, report.Open = e.resets, e.KS.Counters()
+	report := e.counters.node.Report()
+	report.Resets, report.Open = e.counters.resets, e.KS.Counters()
 	return report
 }
 
 // ResetCounters sets the shard's counters to zero. resets is the result of NodeCounters.Reset.
 func (e *Engine) ResetCounters(resets uint64) {
-	e.resets = max(e.resets, resets)
-	e.KS.ResetCounters()
-}
-
-// retireCounters moves the counters of a shard that is being closed to its node.
-func (e *Engine) retireCounters() {
-	if e.nodeCounters == nil {
-		return
-	}
-	e.nodeCounters.update(func(s *closedCounters) {
-		if e.resets == s.resets {
-			s.sum = s.sum.Plus(e.KS.Counters())
-		}
-	})
+	e.counters.resets = max(e.counters.resets, resets)
 	e.KS.ResetCounters()
 }

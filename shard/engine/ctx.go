@@ -118,8 +118,8 @@ func (c *Ctx) Notify(class Class, event string) {
 
 // SignalReady signals that the key may now be able to serve blocked clients.
 func (c *Ctx) SignalReady() {
-	if len(c.engine.waiting) > 0 {
-		c.engine.markReady(&c.Key)
+	if c.engine.blocked.len() > 0 {
+		c.engine.blocked.markReady(&c.Key)
 	}
 }
 

@@ -7,6 +7,3 @@ func (c *Ctx) Engine() *Engine { return c.engine }
 
 // Random returns the next number from the shard's random number generator.
 func (e *Engine) Random() uint64 { return e.rand.Uint64() }
-
-// WatchedAndBlocked returns the number of watched keys and the number of keys with blocked clients.
-func (e *Engine) WatchedAndBlocked() (watched, waiting int) { return len(e.watched), len(e.waiting) }

@@ -31,10 +31,10 @@ func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 
 // Flush empties a database on this shard. Its watched keys count as changed.
 func (c *Ctx) Flush(db int) {
-	c.engine.TouchDB(db, db)
+	c.engine.watches.touchDB(c.KS, db, db)
 	c.engine.tracking.clearForFlush(c.KS)
 	c.engine.Changes += uint64(c.KS.Flush(db))
-	c.engine.MarkDBReady(db)
+	c.engine.blocked.markDBReady(c.KS, db)
 }
 
 // SwapDB swaps two databases on this shard. Watches and waiters stay with their database number and key name, and so
@@ -44,10 +44,10 @@ func (c *Ctx) SwapDB(a, b int) {
 	if a == b {
 		return
 	}
-	c.engine.TouchDB(a, b)
-	c.engine.TouchDB(b, a)
+	c.engine.watches.touchDB(c.KS, a, b)
+	c.engine.watches.touchDB(c.KS, b, a)
 	c.engine.tracking.clearForFlush(c.KS)
 	c.KS.Swap(a, b)
-	c.engine.MarkDBReady(a)
-	c.engine.MarkDBReady(b)
+	c.engine.blocked.markDBReady(c.KS, a)
+	c.engine.blocked.markDBReady(c.KS, b)
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -20,42 +21,13 @@ type Effects interface {
 
 // Engine is the state machine of one shard. It is not safe for concurrent use, except where a field or method says
 // otherwise.
+//
+// Each component below owns one kind of state and does not know about the others. The methods of Engine implement the
+// rules that involve several of them.
 type Engine struct {
-	KS *keyspace.Keyspace
-	Counts
-	Stats Stats
-	memoryAccount
-	handlers []Handler
-	recording
-	cfg         *Config
-	clockOffset int64 // the shard's time minus the node's clock, in milliseconds; see slewClock
-	ctx         Ctx
-	rand        *rng.Rand
-	locks       locks.Table
-	branches    branches
+	KS    *keyspace.Keyspace
+	Stats Stats // safe for concurrent use
 
-	watched  map[watchKey]*watchEntry
-	versions uint64 // the last WATCH version issued for any key
-	tracking trackingTable
-
-	waiting   map[watchKey]*waitQueue
-	positions uint64         // the last position assigned in any queue
-	ready     []keyspace.Key // keys that may now be able to serve their waiters
-
-	assignment
-
-	export  *export
-	imports *importState
-	origin  dataOrigin
-	scans   []*SnapshotScan      // scans in progress, including that of the export
-	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
-
-	counterState
-	keyCounts shardKeyCounts
-}
-
-// Counts holds the cumulative counters of a shard.
-type Counts struct {
 	// Changes counts changes to keys.
 	Changes uint64
 	// Commands counts executed commands, including saga steps.
@@ -63,6 +35,34 @@ type Counts struct {
 	// LockUpgradeWaits counts how often a saga had to wait for other sagas to release a shared key because the key had
 	// expired.
 	LockUpgradeWaits uint64
+
+	// What every command needs in order to run.
+	assignment     assignment
+	clock          shardClock
+	cfg            *Config
+	handlers       []Handler
+	plainHandlers  []Handler                          // the original handlers while BeginFeed has replaced them
+	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.OnNewOrMiss
+	rand           *rng.Rand
+	ctx            Ctx
+
+	// Sagas and their locks.
+	locks    locks.Table
+	branches branchTable
+
+	// Clients with an interest in keys.
+	watches  watchTable
+	blocked  blockedClients
+	tracking trackingTable
+
+	// Changes and data on their way into or out of the shard.
+	outbox    outbox
+	transfers transfers
+
+	// The shard's share of the node's totals. keyCounts must come last; see PrefetchFields.
+	memory    memoryAccount
+	counters  shardCounters
+	keyCounts shardKeyCounts
 }
 
 // Options configures a new Engine.
@@ -85,26 +85,25 @@ type Options struct {
 // New returns an empty shard.
 func New(o Options) *Engine {
 	e := &Engine{
-		KS:        keyspace.New(o.FirstSlot, o.Slots, o.Seed),
-		handlers:  o.Handlers,
-		recording: newRecording(&o),
-		cfg:       o.Config,
-		rand:      rng.New(o.Seed),
-		locks:     locks.Table{Seed: o.Seed},
-		branches:  branches{scratch: &scratch{}},
-		watched:   map[watchKey]*watchEntry{}, tracking: trackingTable{node: o.Tracking},
-		waiting:    map[watchKey]*waitQueue{},
+		KS:         keyspace.New(o.FirstSlot, o.Slots, o.Seed),
 		assignment: assignment{epoch: 1, closed: o.Closed},
+		cfg:        o.Config,
+		handlers:   o.Handlers,
+		rand:       rng.New(o.Seed),
+		locks:      locks.Table{Seed: o.Seed},
+		branches:   branchTable{scratch: &scratch{}},
+		tracking:   trackingTable{node: o.Tracking},
+		outbox:     newOutbox(&o),
+		memory:     memoryAccount{node: o.Memory},
+		counters:   shardCounters{node: o.Counters, resets: o.Counters.Report().Resets},
 	}
-	e.memory = o.Memory
-	e.counterState = counterState{nodeCounters: o.Counters, resets: o.Counters.Report().Resets}
 	e.KS.Events = e
-	e.attach(e.KS)
+	e.outbox.attach(e.KS)
 	e.ctx = Ctx{KS: e.KS, Rand: e.rand, engine: e}
 	if o.Config != nil {
 		e.SetConfig(o.Config)
 	}
-	if e.memory != nil {
+	if e.memory.node != nil {
 		e.reportMemory(1)
 	}
 	return e
@@ -112,7 +111,7 @@ func New(o Options) *Engine {
 
 // SetConfig replaces the configuration, starting with the next command.
 func (e *Engine) SetConfig(cfg *Config) {
-	e.cfg, e.limited = cfg, cfg.MaxMemory > 0 && e.memory != nil
+	e.cfg, e.memory.limited = cfg, cfg.MaxMemory > 0 && e.memory.node != nil
 	e.KS.SetAccessPolicy(cfg.AccessPolicy)
 	e.lookupNotifier = e.newLookupNotifier()
 	e.tracking.trim(cfg.TrackedKeys)
@@ -156,11 +155,11 @@ type Request struct {
 // or because it exceeds MaxElements. A request with Done that finds its key locked stays in the key's queue, and must
 // therefore own its memory. A request without Done is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
-	if !e.serves(r.Epoch) {
+	if !e.assignment.serves(r.Epoch) {
 		r.Refused = true
 		return false
 	}
-	e.advance(r.Now)
+	e.clock.advance(e.KS, r.Now)
 	if e.ctx.abandoned = false; e.locks.Len() > 0 {
 		if waits = e.waitIfLocked(r); waits || r.Refused {
 			return waits
@@ -173,8 +172,8 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 	if e.runStandalone(r); e.ctx.abandoned {
 		return true
 	}
-	e.finishCommand(r.Out)
-	if len(e.ready) > 0 {
+	e.outbox.finishCommand(r.Out)
+	if len(e.blocked.ready) > 0 {
 		e.ServeReady()
 	}
 	return false
@@ -182,7 +181,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 
 // Run calls f on the shard. It is used for operations that are too rare to need a request or task type.
 func (e *Engine) Run(f func(*Engine)) {
-	e.markCountsDirty()
+	e.keyCounts.markDirty()
 	f(e)
 }
 
@@ -213,7 +212,8 @@ func (r *Request) fail() {
 // run executes the command. The caller must have checked the locks.
 func (e *Engine) run(r *Request) {
 	c := &e.ctx
-	c.Args, c.Out, c.Cfg, c.Name, c.Slice, c.maxElements, c.abandoned = r.Args, r.Out, e.cfg, r.Cmd.FullName, nil, r.MaxElements, false
+	c.Args, c.Out, c.Cfg, c.Name = r.Args, r.Out, e.cfg, r.Cmd.FullName
+	c.Slice, c.maxElements, c.abandoned = nil, r.MaxElements, false
 	if r.Key > 0 {
 		e.KS.KeyInSlot(&c.Key, r.DB, r.Slot, r.Args[r.Key])
 	} else {
@@ -221,7 +221,8 @@ func (e *Engine) run(r *Request) {
 	}
 	e.Commands++
 	reads := r.Cmd.Flags&command.ReadOnly != 0
-	e.KS.CountLookups, e.KS.NoTouch, e.tracking.writer = reads && !isInternalLookup(r.Args), r.Client.NoTouch, r.Client.noLoopID(reads)
+	e.KS.CountLookups, e.KS.NoTouch = reads && !isInternalLookup(r.Args), r.Client.NoTouch
+	e.tracking.writer = r.Client.noLoopID(reads)
 	e.KS.OnNewOrMiss, e.KS.HideExpired = e.lookupNotifier, e.KS.Paused && reads
 	e.handlers[r.Cmd.ID](c)
 	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; c.abandoned {
@@ -235,8 +236,8 @@ func (e *Engine) run(r *Request) {
 		e.tracking.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
 	}
 	e.notifyRecorders()
-	if e.changes != nil {
-		e.changes.AddDependency(&c.Key, r.Out)
+	if e.outbox.log != nil {
+		e.outbox.log.AddDependency(&c.Key, r.Out)
 	}
 }
 
@@ -250,15 +251,15 @@ func isInternalLookup(args [][]byte) bool {
 
 // notifyRecorders signals to the recorder and the snapshot scans that a command has finished and may have changed data.
 func (e *Engine) notifyRecorders() {
-	if e.recorder != nil {
-		e.recorder.Done()
+	if e.outbox.recorder != nil {
+		e.outbox.recorder.Done()
 	}
-	if len(e.scans) > 0 {
-		for _, w := range e.scans {
+	if len(e.transfers.scans) > 0 {
+		for _, w := range e.transfers.scans {
 			w.CommandDone()
 		}
-		if e.export != nil {
-			e.Stats.ExportPendingBytes.Store(int64(e.export.pendingBytes()))
+		if e.transfers.export != nil {
+			e.Stats.ExportPendingBytes.Store(int64(e.transfers.export.pendingBytes()))
 		}
 	}
 }
@@ -292,9 +293,9 @@ func (e *Engine) runAfterWait(r *Request) {
 			r.fail()
 		}
 	}()
-	if r.Refused = e.closed || e.rejectingWaiters || r.Admit != nil && !r.Admit(); !r.Refused {
+	if r.Refused = e.assignment.closed || e.assignment.rejectingWaiters || r.Admit != nil && !r.Admit(); !r.Refused {
 		e.runStandalone(r)
-		e.finishCommand(r.Out)
+		e.outbox.finishCommand(r.Out)
 	}
 	completed = true
 	r.Done()
@@ -311,7 +312,7 @@ func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
 	if !e.Locked(db, name) {
 		return false
 	}
-	e.advance(now)
+	e.clock.advance(e.KS, now)
 	return !readOnly || !e.canReadShared(locks.KeyOf(db, name))
 }
 
@@ -334,7 +335,7 @@ func (e *Engine) HasSharedKeys() bool { return e.locks.HasSharedKeys() }
 
 // Step runs one command of a saga without checking locks. If j is not nil, it records how to undo the command.
 func (e *Engine) Step(r *Request, j *keyspace.Journal) {
-	e.advance(r.Now)
+	e.clock.advance(e.KS, r.Now)
 	if j != nil {
 		e.KS.SetJournal(j)
 		defer e.KS.SetJournal(nil)
@@ -345,22 +346,46 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 // Abandoned reports whether the last command did nothing because it exceeded Request.MaxElements.
 func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
 
+// Flush appends pending changes to the node's log, delivers invalidations, and updates the node's memory accounting and
+// KeyCounter. The holder of the mailbox lock must call it after its last command and before it unlocks. The counts stay
+// dirty for as long as sagas that may write hold locks on the shard.
+func (e *Engine) Flush() {
+	if invariants.Enabled {
+		e.checkInvariants()
+	}
+	e.outbox.appendLog()
+	if e.memory.limited {
+		e.reportMemory(e.memory.node.granularity.Load())
+	}
+	if len(e.tracking.pending) > 0 {
+		e.tracking.node.Invalidate(e.tracking.drain(nil))
+	}
+	if e.keyCounts.dirty && (e.locks.Len() == 0 || e.hasOnlyReaders()) {
+		e.keyCounts.publish(e.KS, !e.assignment.closed)
+	}
+}
+
+// hasOnlyReaders reports whether all active sagas are read-only and the shard is not being sealed.
+func (e *Engine) hasOnlyReaders() bool {
+	return e.branches.writers == 0 && !e.assignment.sealing
+}
+
 // Tick does a bounded amount of background work, such as expiring keys and freeing memory. It reports whether work
 // remains, in which case the caller should call it again soon.
 func (e *Engine) Tick(now int64) (more bool) {
-	e.slewClock(now)
-	e.advance(now)
+	e.clock.slew(e.KS, now)
+	e.clock.advance(e.KS, now)
 	e.tracking.writer = 0
 	more = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
 	e.notifyRecorders()
 	e.KS.Collect(collectPerTick)
 	e.KS.Trim()
-	if len(e.ready) > 0 {
+	if len(e.blocked.ready) > 0 {
 		e.ServeReady()
 	}
 	e.resendNotifications(now)
 	e.tracking.updateObserver(e.KS)
-	more = e.collectRetired() || more
+	more = e.transfers.collectRetired() || more
 	e.publishStats()
 	return more || e.KS.HasGarbage()
 }
@@ -375,8 +400,8 @@ func (e *Engine) isLocked(k *keyspace.Key) bool { return e.Locked(int(k.DB), k.N
 
 // Expired implements keyspace.Events.
 func (e *Engine) Expired(k *keyspace.Key) {
-	if e.keyChanged(k); e.feed != nil {
-		e.feed.AddRemoval(k)
+	if e.keyChanged(k); e.outbox.feed != nil {
+		e.outbox.feed.AddRemoval(k)
 	}
 	if b := e.branches.running; b != nil {
 		key := *k
@@ -408,16 +433,22 @@ func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
 		b.events = append(b.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 		return
 	}
-	e.events = append(e.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
+	e.outbox.events = append(e.outbox.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 }
 
 // keyChanged counts a change to a key and notifies its watchers.
 func (e *Engine) keyChanged(k *keyspace.Key) {
 	e.Changes++
-	if len(e.watched) > 0 {
-		e.touchWatched(k)
+	if e.watches.len() > 0 {
+		e.watches.touch(e.KS, k)
 	}
-	if len(e.waiting) > 0 && e.waiting[watchKey{k.DB, string(k.Name)}].watchesDeletion() {
-		e.markReady(k)
+	if e.blocked.len() > 0 && e.blocked.queue(k).watchesDeletion() {
+		e.blocked.markReady(k)
 	}
+}
+
+// checkInvariants panics if the summaries that the components keep do not match their contents.
+func (e *Engine) checkInvariants() {
+	e.branches.checkInvariants()
+	e.tracking.checkInvariants()
 }

@@ -51,14 +51,14 @@ type Progress struct {
 // BeginExport starts exporting the shard, ending any earlier export. The shard keeps serving.
 func (e *Engine) BeginExport(move uint64) {
 	e.EndExport(true)
-	e.export = &export{move: move, ks: e.KS, scan: NewSnapshotScan(e)}
+	e.transfers.export = &export{move: move, ks: e.KS, scan: NewSnapshotScan(e)}
 }
 
 // ExportChunk returns the next chunk of the move, with a body of at most max bytes, or nil if there is nothing to send
 // right now. The body may be empty if the scan found no keys in its current range. done is true once the shard is
 // Sealed and everything has been sent. After that, call EndExport before Unseal.
 func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
-	x := e.export
+	x := e.transfers.export
 	switch {
 	case x == nil || x.move != move || x.done:
 		return nil, x != nil && x.move == move
@@ -92,7 +92,7 @@ func (x *export) pendingBytes() int { return len(x.ops) + x.scan.PendingBytes() 
 
 // ExportProgress returns the progress of the current export.
 func (e *Engine) ExportProgress() Progress {
-	x := e.export
+	x := e.transfers.export
 	if x == nil {
 		return Progress{}
 	}
@@ -102,15 +102,15 @@ func (e *Engine) ExportProgress() Progress {
 // EndExport ends the export, if there is one. Unless keep is set, it also drops the shard's data, which is now on
 // another node, and Tick frees the memory incrementally. The shard must be closed in that case.
 func (e *Engine) EndExport(keep bool) {
-	if e.export != nil {
-		e.export.scan.End()
-		e.export = nil
+	if e.transfers.export != nil {
+		e.transfers.export.scan.End()
+		e.transfers.export = nil
 		e.Stats.ExportPendingBytes.Store(0)
 	}
 	if keep {
 		return
 	}
-	if !e.closed {
+	if !e.assignment.closed {
 		panic("engine: cannot drop the data of an open shard")
 	}
 	_, _, seed := e.KS.Params()
@@ -138,7 +138,7 @@ func (e *Engine) appendParams(b []byte) []byte {
 }
 
 func (e *Engine) appendState(b []byte) []byte {
-	for _, n := range []uint64{e.rand.Uint64(), e.versions, e.positions, e.Changes} {
+	for _, n := range []uint64{e.rand.Uint64(), e.watches.version, e.blocked.lastPosition, e.Changes} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	return b

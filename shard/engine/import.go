@@ -42,11 +42,11 @@ type importState struct {
 // BeginImport prepares a closed shard to receive the data of a move. It drops the shard's old data and aborts any
 // import in progress.
 func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
-	if !e.closed {
+	if !e.assignment.closed {
 		panic("engine: cannot import into an open shard")
 	}
 	e.AbortImport()
-	e.imports = &importState{move: move, makers: makers}
+	e.transfers.imports = &importState{move: move, makers: makers}
 	for db := range keyspace.Databases {
 		if e.KS.Len(db) > 0 {
 			_, _, seed := e.KS.Params()
@@ -58,7 +58,7 @@ func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 
 // ImportChunk applies a chunk, which comes from the network and may be malformed. Duplicate chunks are ignored.
 func (e *Engine) ImportChunk(chunk []byte) error {
-	m := e.imports
+	m := e.transfers.imports
 	if m == nil || len(chunk) < chunkHeaderSize {
 		return errChunk
 	}
@@ -103,15 +103,15 @@ func (e *Engine) importNext(m *importState, chunk []byte) error {
 		if len(m.partial) > 0 {
 			body, m.partial = append(m.partial, body...), nil
 		}
-		if e.changes != nil {
-			e.changes.LogMoveData(m.move, int64(now), body)
+		if e.outbox.log != nil {
+			e.outbox.log.LogMoveData(m.move, int64(now), body)
 		}
 		return m.data.Apply(body)
 	case chunkEnd:
-		if err := m.finish(body); err != nil || e.changes == nil {
+		if err := m.finish(body); err != nil || e.outbox.log == nil {
 			return err
 		}
-		e.changes.LogMoveFinished(m.move)
+		e.outbox.log.LogMoveFinished(m.move)
 		return nil
 	}
 	return errChunk
@@ -127,8 +127,8 @@ func (e *Engine) importParams(m *importState, body []byte) error {
 	}
 	m.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
 	m.data = keyspace.NewImport(m.ks, m.makers)
-	if e.changes != nil {
-		e.changes.LogMoveStarted(m.move, m.ks)
+	if e.outbox.log != nil {
+		e.outbox.log.LogMoveStarted(m.move, m.ks)
 	}
 	return nil
 }
@@ -149,11 +149,13 @@ func (m *importState) finish(body []byte) error {
 }
 
 // ImportComplete reports whether the last chunk has been applied.
-func (e *Engine) ImportComplete() bool { return e.imports != nil && e.imports.complete }
+func (e *Engine) ImportComplete() bool {
+	return e.transfers.imports != nil && e.transfers.imports.complete
+}
 
 // ImportProgress returns the progress of the current import. Remaining is not set, because only the source knows it.
 func (e *Engine) ImportProgress() Progress {
-	m := e.imports
+	m := e.transfers.imports
 	if m == nil || m.data == nil {
 		return Progress{}
 	}
@@ -163,28 +165,28 @@ func (e *Engine) ImportProgress() Progress {
 // EndImport installs the imported data as the shard's keyspace. now is in Unix milliseconds. The shard stays closed
 // until Open is called.
 func (e *Engine) EndImport(now int64) error {
-	m := e.imports
+	m := e.transfers.imports
 	if m == nil || !m.complete {
 		return errPartial
 	}
-	e.imports = nil
+	e.transfers.imports = nil
 	e.retire(m.ks)
-	e.origin = dataOrigin{changelog.Moved, m.move}
-	e.rebaseClock(now)
+	e.transfers.origin = dataOrigin{changelog.Moved, m.move}
+	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 	*e.rand = *rng.New(m.state[0])
-	e.versions = max(e.versions, m.state[1])
-	e.positions = max(e.positions, m.state[2])
+	e.watches.skipTo(m.state[1])
+	e.blocked.lastPosition = max(e.blocked.lastPosition, m.state[2])
 	e.Changes = m.state[3]
 	return nil
 }
 
 // AbortImport cancels the import, if there is one, and drops its data.
 func (e *Engine) AbortImport() {
-	if m := e.imports; m != nil && m.ks != nil {
-		e.discard(m.ks)
+	if m := e.transfers.imports; m != nil && m.ks != nil {
+		e.transfers.discard(m.ks)
 	}
-	e.imports = nil
+	e.transfers.imports = nil
 }

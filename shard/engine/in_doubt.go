@@ -2,8 +2,6 @@ package engine
 
 import (
 	"slices"
-
-	"github.com/troupedb/troupe/shard/locks"
 )
 
 // A saga is in doubt if it is prepared and only a node that is down or partitioned knows whether it committed. Its keys
@@ -18,25 +16,13 @@ func (e *Engine) markInDoubt(b *branch) {
 	b.inDoubt = true
 	e.branches.inDoubt++
 	e.RejectWaiters() // commands that were waiting for other sagas will be retried
-	for _, id := range e.sagaIDs() {
-		if other := e.branches.live.Get(id); other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), e.branches.lockedInDoubt(&e.locks)) {
+	lockedInDoubt := e.branches.lockedInDoubt(&e.locks)
+	for _, id := range e.branches.sagaIDs() {
+		other := e.branches.live.Get(id)
+		if other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), lockedInDoubt) {
 			t := other.waitingTask
 			other.waitingTask = nil
 			t.finish(InDoubt)
 		}
-	}
-}
-
-// lockedInDoubt returns a function that reports whether a key is locked by a saga in doubt.
-func (s *branches) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
-	return func(key locks.Key) bool {
-		if s.inDoubt == 0 {
-			return false
-		}
-		s.holders = table.Holders(s.holders[:0], key, 0)
-		return slices.ContainsFunc(s.holders, func(saga uint64) bool {
-			b := s.live.Get(SagaID(saga))
-			return b != nil && b.inDoubt
-		})
 	}
 }

@@ -124,42 +124,21 @@ type shardKeyCounts struct {
 func (t *KeyCounter) Register(shard int, e *Engine) {
 	e.keyCounts = shardKeyCounts{stripe: &t.stripes[shard%keyCounterStripes], counter: t, open: true}
 	t.open.Add(1)
-	e.KS.DirtyCounts, e.KS.BeforeCountChange = 0, e.markCountsDirty
+	e.KS.DirtyCounts, e.KS.BeforeCountChange = 0, e.keyCounts.markDirty
 }
 
-// markCountsDirty signals to readers of the KeyCounter that the shard's counts may be about to change.
-func (e *Engine) markCountsDirty() {
-	if t := &e.keyCounts; t.stripe != nil && !t.dirty {
+// markDirty signals to readers of the KeyCounter that the shard's counts may be about to change.
+func (t *shardKeyCounts) markDirty() {
+	if t.stripe != nil && !t.dirty {
 		t.dirty = true
 		t.stripe.state.Add(1)
 	}
 }
 
-// Flush appends pending changes to the node's log, delivers invalidations, and updates the node's memory accounting and
-// KeyCounter. The holder of the mailbox lock must call it after its last command and before it unlocks. The counts stay
-// dirty for as long as sagas that may write hold locks on the shard.
-func (e *Engine) Flush() {
-	e.appendLog()
-	if e.limited {
-		e.reportMemory(e.memory.granularity.Load())
-	}
-	if len(e.tracking.pending) > 0 {
-		e.tracking.node.Invalidate(e.tracking.drain(nil))
-	}
-	if e.keyCounts.dirty && (e.locks.Len() == 0 || e.hasOnlyReaders()) {
-		e.publishKeyCounts()
-	}
-}
-
-// hasOnlyReaders reports whether all active sagas are read-only and the shard is not being sealed.
-func (e *Engine) hasOnlyReaders() bool {
-	return e.branches.writers == 0 && !e.sealing
-}
-
-func (e *Engine) publishKeyCounts() {
-	t := &e.keyCounts
-	changed := e.KS.DirtyCounts
-	if open := !e.closed; open != t.open {
+// publish brings the KeyCounter up to date and removes the dirty mark. A shard that is not open counts as empty.
+func (t *shardKeyCounts) publish(ks *keyspace.Keyspace, open bool) {
+	changed := ks.DirtyCounts
+	if open != t.open {
 		t.open, changed = open, 1<<keyspace.Databases-1
 		if open {
 			t.counter.open.Add(1)
@@ -171,13 +150,13 @@ func (e *Engine) publishKeyCounts() {
 		db := bits.TrailingZeros32(changed)
 		now := int64(0)
 		if t.open {
-			now = int64(e.KS.Len(db))
+			now = int64(ks.Len(db))
 		}
 		if now != t.keys[db] {
 			t.stripe.keys[db].Add(now - t.keys[db])
 			t.keys[db] = now
 		}
 	}
-	e.KS.DirtyCounts, t.dirty = 0, false
+	ks.DirtyCounts, t.dirty = 0, false
 	t.stripe.state.Add(dirtyMask) // removes one dirty mark and adds one change
 }

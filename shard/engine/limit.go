@@ -111,9 +111,9 @@ func (c *Ctx) MayPad(n int) bool {
 	if n <= uncheckedPadding || limit == 0 || c.Cfg.HasUpstream() {
 		return true
 	}
-	if e.memory != nil {
+	if e.memory.node != nil {
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
-		if e.memory.Used()+int64(n) <= limit+max(limit/overshootDivisor, minOvershoot) {
+		if e.memory.node.Used()+int64(n) <= limit+max(limit/overshootDivisor, minOvershoot) {
 			return true
 		}
 	}

@@ -75,25 +75,24 @@ func (m *Memory) SetEvictable() { m.nothingToEvict.Store(false) }
 
 // memoryAccount holds what a shard has reported to the node's Memory.
 type memoryAccount struct {
-	memory          *Memory // nil if the shard's memory is not accounted for
-	limited         bool    // maxmemory is set
-	reportedBytes   int64   // the shard's contribution to Memory.shards
-	reportedTransit int64   // the shard's contribution to Memory.Transit
+	node    *Memory // nil if the shard's memory is not accounted for
+	limited bool    // maxmemory is set
+	bytes   int64   // the shard's contribution to Memory.shards
+	transit int64   // the shard's contribution to Memory.Transit
 }
 
-// transitBytes returns the size of the data that the engine holds but does not serve: a move that is arriving, data
-// that is being freed after a move, and any data of a closed shard.
-func (e *Engine) transitBytes() (n int64) {
-	if e.closed {
-		n += e.KS.Arena.Footprint()
+// setBytes reports the size of the data that the shard serves, if it has changed by at least minChange bytes.
+func (a *memoryAccount) setBytes(n, minChange int64) {
+	if change := n - a.bytes; change >= minChange || change <= -minChange || a.bytes == 0 && n != 0 {
+		a.bytes = n
+		a.node.shards.Add(change)
 	}
-	if m := e.imports; m != nil && m.ks != nil {
-		n += m.ks.Arena.Footprint()
-	}
-	for _, ks := range e.retired {
-		n += ks.Arena.Footprint()
-	}
-	return n
+}
+
+// setTransit reports the size of the data that the shard holds but does not serve.
+func (a *memoryAccount) setTransit(n int64) {
+	a.node.Transit.Add(n - a.transit)
+	a.transit = n
 }
 
 // MemoryUsage returns the bytes of the shard that count toward maxmemory, and its resident size, which includes
@@ -105,29 +104,26 @@ func (e *Engine) MemoryUsage() (used, resident int64) {
 // reportMemory reports the shard's size to the node's Memory if it has changed by at least minChange bytes.
 func (e *Engine) reportMemory(minChange int64) {
 	now, freeing := e.KS.Arena.Footprint(), e.KS.HasGarbage()
-	if e.closed {
+	if e.assignment.closed {
 		now, freeing = 0, false
 	}
-	if change := now - e.reportedBytes; change >= minChange || change <= -minChange || e.reportedBytes == 0 && now != 0 {
-		e.reportedBytes = now
-		e.memory.shards.Add(change)
-	}
+	e.memory.setBytes(now, minChange)
 	if freeing != e.Stats.Freeing.Load() {
 		if e.Stats.Freeing.Store(freeing); freeing {
-			e.memory.FreeingShards.Add(1)
+			e.memory.node.FreeingShards.Add(1)
 		} else {
-			e.memory.FreeingShards.Add(-1)
+			e.memory.node.FreeingShards.Add(-1)
 		}
 	}
-	if e.limited && e.memory.NothingToEvict() && e.KS.Evictable(e.cfg.Policy) > 0 {
-		e.memory.SetEvictable()
+	if e.memory.limited && e.memory.node.NothingToEvict() && e.KS.Evictable(e.cfg.Policy) > 0 {
+		e.memory.node.SetEvictable()
 	}
 }
 
 // SampleForEviction offers a random sample of the shard's keys to pool. It returns false if none of the shard's keys
 // can be evicted.
 func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint64) bool {
-	if e.KS.Evictable(e.cfg.Policy) == 0 || e.closed || e.sealing {
+	if e.KS.Evictable(e.cfg.Policy) == 0 || e.assignment.closed || e.assignment.sealing {
 		return false
 	}
 	e.KS.Sample(e.cfg.Policy, e.cfg.Samples, next, func(db int, r data.Ref, score uint64) {
@@ -139,7 +135,7 @@ func (e *Engine) SampleForEviction(shard int, pool *evict.Pool, next func() uint
 // Evict removes a candidate key to free memory and reports whether it did. It skips a key that a saga has locked or
 // that has been used since it was sampled.
 func (e *Engine) Evict(c *evict.Candidate) bool {
-	if e.closed || e.Locked(c.DB, c.Name) {
+	if e.assignment.closed || e.Locked(c.DB, c.Name) {
 		return false
 	}
 	var k keyspace.Key
@@ -148,8 +144,8 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 		return false
 	}
 	e.Stats.Evictable.Add(-1)
-	if e.keyChanged(&k); e.feed != nil {
-		e.feed.AddRemoval(&k)
+	if e.keyChanged(&k); e.outbox.feed != nil {
+		e.outbox.feed.AddRemoval(&k)
 	}
 	if e.cfg.Notify&NotifyEvicted != 0 {
 		e.notify(&k, NotifyEvicted, "evicted")

@@ -33,7 +33,7 @@ func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	default:
 		logged = &b.logged
 	}
-	if e.changes != nil {
-		logged.Prefetch(e.changes, depth)
+	if e.outbox.log != nil {
+		logged.Prefetch(e.outbox.log, depth)
 	}
 }

@@ -8,15 +8,15 @@ import (
 // Reload replaces the keyspace of an open shard with ks, which must contain the same keys. It does nothing and returns
 // false if the shard is closed, is being scanned, or has any saga locks.
 func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
-	if e.closed || len(e.scans) > 0 || e.locks.Len() > 0 {
+	if e.assignment.closed || len(e.transfers.scans) > 0 || e.locks.Len() > 0 {
 		return false
 	}
 	ks.Advance(e.KS.Now())
-	from := e.origin
+	from := e.transfers.origin
 	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)
-	e.discard(old)
-	if e.origin = from; e.cfg != nil {
+	e.transfers.discard(old)
+	if e.transfers.origin = from; e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 	e.notifyRecorders()
@@ -27,13 +27,13 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 // (changelog.Retained) or from this node's replica of another node (changelog.Promoted). now is in Unix milliseconds.
 // Unlike after a move, the shard's time advances by the period in which no process served it.
 func (e *Engine) Adopt(ks *keyspace.Keyspace, from changelog.Origin, now int64) {
-	if !e.closed {
+	if !e.assignment.closed {
 		panic("engine: cannot replace the data of an open shard")
 	}
 	ks.Advance(now)
 	e.retire(ks)
-	e.origin.from = from
-	e.rebaseClock(now)
+	e.transfers.origin.from = from
+	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}

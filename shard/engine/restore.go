@@ -22,21 +22,21 @@ type Prepared struct {
 // Restore recreates the saga's branch on its shard, with its locks and changes, as if the process had never ended. It
 // must be called before the shard is used. After an error the shard must not be used at all.
 func (p *Prepared) Restore(e *Engine, makers *keyspace.Makers) error {
-	e.markCountsDirty()
-	b := e.newBranch(p.Saga, p.Attempt, false)
+	e.keyCounts.markDirty()
+	b := e.branches.add(p.Saga, p.Attempt, false)
 	b.inheritedFrom = p.InheritedFrom
 	for _, key := range p.Locks {
 		if !e.locks.Acquire(key, uint64(p.Saga)) {
 			return fmt.Errorf("engine: prepared saga %d needs key %q in database %d, which another saga has locked", p.Saga, key.Name, key.DB)
 		}
 	}
-	e.beginSaga()
+	e.outbox.beginSaga()
 	e.KS.SetJournal(&b.journal)
 	in := keyspace.NewImport(e.KS, makers)
 	err := in.Apply(p.Operations)
 	in.Finish()
 	e.KS.SetJournal(nil)
-	e.endSaga(b)
+	e.outbox.endSaga(b)
 	e.notifyRecorders()
 	return err
 }

@@ -33,23 +33,23 @@ type attempt struct {
 // NewSnapshotScan starts a scan of the shard's data. The caller must call End.
 func NewSnapshotScan(e *Engine) *SnapshotScan {
 	w := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.hasUncommittedChanges), e: e, ks: e.KS}
-	e.scans = append(e.scans, w)
+	e.transfers.scans = append(e.transfers.scans, w)
 	return w
 }
 
 // End stops the scan and unregisters it from the engine.
 func (w *SnapshotScan) End() {
 	w.Close()
-	w.e.scans = slices.DeleteFunc(w.e.scans, func(o *SnapshotScan) bool { return o == w })
+	w.e.transfers.scans = slices.DeleteFunc(w.e.transfers.scans, func(o *SnapshotScan) bool { return o == w })
 }
 
 // Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
-func (w *SnapshotScan) Invalidated() bool { return w.e.closed || w.e.KS != w.ks }
+func (w *SnapshotScan) Invalidated() bool { return w.e.assignment.closed || w.e.KS != w.ks }
 
 // CanFinish reports whether the scan can be finished now, which requires that only changes remain and that no saga is
 // in the way.
 func (w *SnapshotScan) CanFinish() bool {
-	if w.Remaining() > 0 || w.e.changes != nil && !w.e.changes.CaughtUp() {
+	if w.Remaining() > 0 || w.e.outbox.log != nil && !w.e.outbox.log.CaughtUp() {
 		return false
 	}
 	// 0: the rest of the keyspace is empty, possibly because of a saga.
@@ -61,14 +61,4 @@ func (w *SnapshotScan) CanFinish() bool {
 		w.earlyWriters = slices.DeleteFunc(w.earlyWriters, func(c attempt) bool { return !slices.Contains(w.scratch, c) })
 	}
 	return len(w.earlyWriters) == 0
-}
-
-// appendWriters appends to list the sagas that have uncommitted changes on the shard.
-func (b *branches) appendWriters(list []attempt) []attempt {
-	for id, br := range b.live.All() { // iteration order does not matter
-		if !br.journal.Empty() {
-			list = append(list, attempt{id, br.attempt})
-		}
-	}
-	return list
 }

@@ -27,20 +27,28 @@ type Stats struct {
 func (e *Engine) publishStats() {
 	e.Stats.Resident.Store(e.KS.Arena.ResidentFootprint())
 	e.Stats.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
-	keys := 0
-	for db := range keyspace.Databases {
-		keys += e.KS.Len(db)
-	}
-	e.Stats.Keys.Store(int64(keys))
+	e.PublishKeyCount()
 	e.Stats.ChangeCount.Store(e.Changes)
 	e.Stats.CommandCount.Store(e.Commands)
 	if e.cfg != nil {
 		e.Stats.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
 	}
-	if e.memory != nil {
+	if e.memory.node != nil {
 		e.reportMemory(1)
-		transit := e.transitBytes()
-		e.memory.Transit.Add(transit - e.reportedTransit)
-		e.reportedTransit = transit
+		transit := e.transfers.footprint()
+		if e.assignment.closed {
+			transit += e.KS.Arena.Footprint()
+		}
+		e.memory.setTransit(transit)
 	}
+}
+
+// PublishKeyCount updates Stats.Keys without waiting for the next Tick. It is called when a shard opens, so that the
+// number of lost keys is known if the node fails before then.
+func (e *Engine) PublishKeyCount() {
+	keys := 0
+	for db := range keyspace.Databases {
+		keys += e.KS.Len(db)
+	}
+	e.Stats.Keys.Store(int64(keys))
 }

@@ -28,9 +28,9 @@ func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) 
 	// Assume that values are about as long as their keys.
 	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply))
 	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHeaderSize)...)
-	e.branches.each = append(e.branches.each[:0], r.Args...)
-	r.Args = e.branches.each
-	e.advance(r.Now)
+	e.branches.scratch.each = append(e.branches.scratch.each[:0], r.Args...)
+	r.Args = e.branches.scratch.each
+	e.clock.advance(e.KS, r.Now)
 	e.KS.SetJournal(j)
 	defer e.KS.SetJournal(nil)
 	for name := []byte(nil); len(names) > 0 && len(r.Out.Buf)-from < maxEachReply && !r.Out.Exceeded(); n++ {
@@ -38,10 +38,10 @@ func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) 
 			e.prefetchNames(r.DB, names)
 		}
 		name, names = names.Next()
-		r.Args[r.Key], r.Slot = name, e.branches.slots[n%keyspace.MaxPrefetch]
+		r.Args[r.Key], r.Slot = name, e.branches.scratch.slots[n%keyspace.MaxPrefetch]
 		e.run(r)
 	}
-	clear(e.branches.each)
+	clear(e.branches.scratch.each)
 	binary.LittleEndian.PutUint32(r.Out.Buf[from:], n)
 }
 
@@ -53,10 +53,10 @@ func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 	for i := 0; i < keyspace.MaxPrefetch && len(names) > 0; i++ {
 		var name []byte
 		name, names = names.Next()
-		e.branches.slots[i] = slot.Of(name)
-		e.branches.prefetcher.Add(e.KS, db, e.branches.slots[i], name)
+		e.branches.scratch.slots[i] = slot.Of(name)
+		e.branches.scratch.prefetcher.Add(e.KS, db, e.branches.scratch.slots[i], name)
 	}
-	e.branches.prefetcher.Fetch()
+	e.branches.scratch.prefetcher.Fetch()
 }
 
 // MustWaitForAny reports whether a lock on any of the named keys blocks a read-only command.

@@ -17,41 +17,47 @@ const (
 	clockResetThreshold = 60_000
 )
 
-// advance updates the shard's time from the node's clock, given in Unix milliseconds.
-func (e *Engine) advance(now int64) {
-	if e.clockOffset > clockResetThreshold/2 && now > e.branches.lastTick+maxTickInterval {
+// shardClock relates a shard's time, which its keyspace holds, to the node's clock. All times are in Unix milliseconds.
+type shardClock struct {
+	offset   int64 // the shard's time minus the node's clock
+	lastTick int64 // time of the last Tick, by the node's clock
+}
+
+// advance updates the shard's time from the node's clock.
+func (c *shardClock) advance(ks *keyspace.Keyspace, now int64) {
+	if c.offset > clockResetThreshold/2 && now > c.lastTick+maxTickInterval {
 		return // now predates the clock being set back, or the clock was set again; the next Tick decides
 	}
-	e.KS.Advance(now + e.clockOffset)
+	ks.Advance(now + c.offset)
 }
 
-// newEmptyKeyspace returns an empty keyspace whose time continues from the shard's. It must not be used for the data of
-// a move, which takes the source's time instead.
-func (e *Engine) newEmptyKeyspace(seed uint64) *keyspace.Keyspace {
-	ks := e.KS.NewReplacement(seed)
-	ks.Advance(e.KS.Now())
-	return ks
-}
-
-// rebaseClock makes the shard's time continue from its current value, whatever the node's clock says. A shard that has
+// rebase makes the shard's time continue from its current value, whatever the node's clock says. A shard that has
 // no time yet starts from the clock.
-func (e *Engine) rebaseClock(now int64) {
-	if e.clockOffset = 0; e.KS.Now() > 0 {
-		e.clockOffset = e.KS.Now() - now
+func (c *shardClock) rebase(ks *keyspace.Keyspace, now int64) {
+	if c.offset = 0; ks.Now() > 0 {
+		c.offset = ks.Now() - now
 	}
-	e.branches.lastTick = now // convergence starts now
+	c.lastTick = now // convergence starts now
 }
 
-// slewClock moves the shard's time closer to the node's clock. It is called by Tick.
-func (e *Engine) slewClock(now int64) {
-	if now+e.clockOffset < e.KS.Now()-clockResetThreshold {
-		e.rebaseClock(now)
+// slew moves the shard's time closer to the node's clock. It is called by Tick.
+func (c *shardClock) slew(ks *keyspace.Keyspace, now int64) {
+	if now+c.offset < ks.Now()-clockResetThreshold {
+		c.rebase(ks, now)
 	}
-	elapsed := max(now-e.branches.lastTick, 0)
-	if elapsed > clockResetThreshold/2 && e.clockOffset > 0 { // the clock was adjusted toward the shard's time
-		e.clockOffset -= min(e.clockOffset, elapsed)
+	elapsed := max(now-c.lastTick, 0)
+	if elapsed > clockResetThreshold/2 && c.offset > 0 { // the clock was adjusted toward the shard's time
+		c.offset -= min(c.offset, elapsed)
 	}
 	maxSlew := min(elapsed, maxTickInterval) / slewDivisor
-	e.clockOffset -= max(-maxSlew, min(maxSlew, e.clockOffset))
-	e.branches.lastTick = now
+	c.offset -= max(-maxSlew, min(maxSlew, c.offset))
+	c.lastTick = now
+}
+
+// resendTime returns the time used to schedule resends, by the node's clock.
+func (c *shardClock) resendTime(ks *keyspace.Keyspace) int64 {
+	if c.lastTick == 0 {
+		return ks.Now()
+	}
+	return c.lastTick
 }

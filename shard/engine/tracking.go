@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -171,6 +172,13 @@ func (c *trackingTable) drain(list []Invalidation) []Invalidation {
 	clear(c.pending)
 	c.pending = c.pending[:0]
 	return list
+}
+
+// checkInvariants panics if a table without keys still counts readers or bytes.
+func (c *trackingTable) checkInvariants() {
+	if len(c.readers) == 0 && (c.total != 0 || c.nameBytes != 0) {
+		panic(fmt.Sprintf("engine: an empty tracking table counts %d readers and %d bytes", c.total, c.nameBytes))
+	}
 }
 
 // DrainInvalidations moves the shard's pending invalidations to the end of list and returns the result. The caller

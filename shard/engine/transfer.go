@@ -8,10 +8,54 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
+// transfers holds the shard's data that is being exported, imported, scanned or freed.
+type transfers struct {
+	export  *export              // nil unless the shard is moving away
+	imports *importState         // nil unless the shard is arriving
+	origin  dataOrigin           // of the data that the shard holds now
+	scans   []*SnapshotScan      // scans in progress, including that of the export
+	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
+}
+
 // dataOrigin records where the shard's data came from.
 type dataOrigin struct {
 	from changelog.Origin
 	move uint64
+}
+
+// discard takes over a keyspace that is no longer needed, for collectRetired to free.
+func (t *transfers) discard(ks *keyspace.Keyspace) {
+	ks.Events = nil
+	for db := range keyspace.Databases {
+		ks.Flush(db)
+	}
+	t.retired = append(t.retired, ks)
+}
+
+// collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
+func (t *transfers) collectRetired() (more bool) {
+	if len(t.retired) == 0 {
+		return false
+	}
+	ks := t.retired[0]
+	ks.Collect(collectPerTick)
+	if !ks.HasGarbage() {
+		ks.Close()
+		t.retired[0] = nil
+		t.retired = t.retired[1:]
+	}
+	return len(t.retired) > 0
+}
+
+// footprint returns the size in bytes of the data that is arriving or has yet to be freed.
+func (t *transfers) footprint() (n int64) {
+	if m := t.imports; m != nil && m.ks != nil {
+		n += m.ks.Arena.Footprint()
+	}
+	for _, ks := range t.retired {
+		n += ks.Arena.Footprint()
+	}
+	return n
 }
 
 // hasUncommittedChanges reports whether k is locked by a saga that has made changes and may still roll them back. If k
@@ -27,8 +71,8 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 	case k != nil || !all:
 		return false
 	}
-	e.branches.holders = e.locks.Holders(e.branches.holders[:0], key, sealOwner)
-	return slices.ContainsFunc(e.branches.holders, func(saga uint64) bool {
+	e.branches.scratch.holders = e.locks.Holders(e.branches.scratch.holders[:0], key, sealOwner)
+	return slices.ContainsFunc(e.branches.scratch.holders, func(saga uint64) bool {
 		b := e.branches.live.Get(SagaID(saga))
 		return b != nil && !b.journal.Empty()
 	})
@@ -37,11 +81,11 @@ func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
 // releaseLocks releases the locks of a saga that has ended. Snapshot scans copy the keys first, before another saga can
 // change them.
 func (e *Engine) releaseLocks(saga SagaID) {
-	if len(e.scans) > 0 {
+	if len(e.transfers.scans) > 0 {
 		e.locks.Keys(uint64(saga), func(key locks.Key) {
 			var k keyspace.Key
 			e.KS.Key(&k, int(key.DB), []byte(key.Name))
-			for _, w := range e.scans {
+			for _, w := range e.transfers.scans {
 				w.KeyUnlocked(&k)
 			}
 		})
@@ -50,15 +94,23 @@ func (e *Engine) releaseLocks(saga SagaID) {
 }
 
 // sealHeld reports whether the seal holds its lock on all keys, which implies that no saga holds any lock.
-func (e *Engine) sealHeld() bool { return e.sealing && e.locks.WaitingFor(sealOwner) == nil }
+func (e *Engine) sealHeld() bool { return e.assignment.sealing && e.locks.WaitingFor(sealOwner) == nil }
+
+// newEmptyKeyspace returns an empty keyspace whose time continues from the shard's. It must not be used for the data of
+// a move, which takes the source's time instead.
+func (e *Engine) newEmptyKeyspace(seed uint64) *keyspace.Keyspace {
+	ks := e.KS.NewReplacement(seed)
+	ks.Advance(e.KS.Now())
+	return ks
+}
 
 // retire replaces the shard's keyspace with fresh. Tick frees the old one incrementally.
-func (e *Engine) retire(fresh *keyspace.Keyspace) { e.discard(e.replaceKeyspace(fresh)) }
+func (e *Engine) retire(fresh *keyspace.Keyspace) { e.transfers.discard(e.replaceKeyspace(fresh)) }
 
 // DetachKeyspace removes and returns the keyspace of a closed shard. It returns nil if the shard is open or is being
 // scanned.
 func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
-	if !e.closed || len(e.scans) > 0 {
+	if !e.assignment.closed || len(e.transfers.scans) > 0 {
 		return nil
 	}
 	_, _, seed := e.KS.Params()
@@ -69,39 +121,16 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 
 // replaceKeyspace replaces the shard's keyspace with fresh and returns the old one.
 func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
-	e.markCountsDirty()
+	e.keyCounts.markDirty()
 	e.breakFeed()
-	e.origin = dataOrigin{}
+	e.transfers.origin = dataOrigin{}
 	e.tracking.invalidateAll()
 	e.tracking.updateObserver(fresh)
 	old = e.KS
 	fresh.InheritCounters(old)
 	e.KS, e.ctx.KS = fresh, fresh
 	fresh.Events = e
-	e.attach(fresh)
+	e.outbox.attach(fresh)
 	fresh.DirtyCounts, fresh.BeforeCountChange, old.BeforeCountChange = 1<<keyspace.Databases-1, old.BeforeCountChange, nil
 	return old
-}
-
-func (e *Engine) discard(ks *keyspace.Keyspace) {
-	ks.Events = nil
-	for db := range keyspace.Databases {
-		ks.Flush(db)
-	}
-	e.retired = append(e.retired, ks)
-}
-
-// collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
-func (e *Engine) collectRetired() (more bool) {
-	if len(e.retired) == 0 {
-		return false
-	}
-	ks := e.retired[0]
-	ks.Collect(collectPerTick)
-	if !ks.HasGarbage() {
-		ks.Close()
-		e.retired[0] = nil
-		e.retired = e.retired[1:]
-	}
-	return len(e.retired) > 0
 }

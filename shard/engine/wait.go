@@ -1,9 +1,7 @@
 package engine
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -31,7 +29,7 @@ type Waiter struct {
 	Probe *command.Info
 	// Handoff, if not nil, lets the waiter's own Saga serve it. The engine locks the key for that saga before it calls
 	// Handoff, so that nothing can overtake the waiter. position is the waiter's place in the queue, for use with
-	// WaitAt.
+	// SagaStep.Position.
 	Saga    SagaID
 	Handoff func(db int, key []byte, position uint64)
 	// Remote means that the waiter belongs to another node, which decides whether it can still be served. The engine
@@ -42,104 +40,25 @@ type Waiter struct {
 	Done func(reply []byte)
 }
 
-// waitQueue holds the waiters of one key, ordered by position.
-type waitQueue struct{ waiters []queuedWaiter }
-
-type queuedWaiter struct {
-	*Waiter
-	position uint64
-}
-
 // Wait adds w to the end of the key's queue.
-func (e *Engine) Wait(k *keyspace.Key, w *Waiter) {
-	e.positions++
-	e.WaitAt(k, w, e.positions)
-}
-
-// WaitAt puts w back into the key's queue at its former position. It is used when the key was handed to w's saga but
-// turned out to be unable to serve it.
-func (e *Engine) WaitAt(k *keyspace.Key, w *Waiter, position uint64) {
-	key := watchKey{k.DB, string(k.Name)}
-	q := e.waiting[key]
-	if q == nil {
-		q = &waitQueue{}
-		e.waiting[key] = q
-	}
-	at, _ := slices.BinarySearchFunc(q.waiters, position, func(o queuedWaiter, position uint64) int {
-		return cmp.Compare(o.position, position)
-	})
-	q.waiters = slices.Insert(q.waiters, at, queuedWaiter{w, position})
-}
+func (e *Engine) Wait(k *keyspace.Key, w *Waiter) { e.blocked.add(k, w) }
 
 // RemoveWaiter removes w from the key's queue, if it is present.
-func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) {
-	at := watchKey{k.DB, string(k.Name)}
-	q := e.waiting[at]
-	if q == nil {
-		return
-	}
-	q.waiters = slices.DeleteFunc(q.waiters, func(o queuedWaiter) bool { return o.Waiter == w })
-	if len(q.waiters) == 0 {
-		delete(e.waiting, at)
-	}
-}
+func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) { e.blocked.remove(k, w) }
 
 // RemoveSagaWaiter removes the remote waiter of the given saga from the key's queue.
-func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) {
-	q := e.waiting[watchKey{k.DB, string(k.Name)}]
-	if q == nil {
-		return
-	}
-	for _, w := range q.waiters {
-		if w.Remote && w.Saga == saga {
-			e.RemoveWaiter(k, w.Waiter)
-			return
-		}
-	}
-}
+func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) { e.blocked.removeRemote(k, saga) }
 
 // Waiting returns the number of keys with blocked clients.
-func (e *Engine) Waiting() int { return len(e.waiting) }
-
-func (e *Engine) markReady(k *keyspace.Key) {
-	at := watchKey{k.DB, string(k.Name)}
-	if e.waiting[at] == nil {
-		return
-	}
-	key := *k
-	key.Name = []byte(at.name)
-	e.ready = append(e.ready, key)
-}
-
-// watchesDeletion reports whether any waiter has FailsIfDeleted set, in which case the queue must be checked after
-// every change to the key.
-func (q *waitQueue) watchesDeletion() bool {
-	return q != nil && slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.FailsIfDeleted })
-}
-
-// MarkDBReady marks every key in db that has waiters as ready. It is called when a database is swapped or flushed.
-func (e *Engine) MarkDBReady(db int) {
-	var at []watchKey
-	for k := range e.waiting {
-		if int(k.db) == db {
-			at = append(at, k)
-		}
-	}
-	sortKeys(at) // map iteration order must not affect the result
-	for _, k := range at {
-		var key keyspace.Key
-		e.KS.Key(&key, int(k.db), []byte(k.name))
-		e.markReady(&key)
-	}
-}
+func (e *Engine) Waiting() int { return e.blocked.len() }
 
 // ServeReady serves the waiters of all ready keys. Keys are handled in the order in which they became ready, and
 // waiters in queue order. It is called at the end of a command or of a whole saga. Serving a waiter may make further
 // keys ready.
 func (e *Engine) ServeReady() {
-	for len(e.ready) > 0 {
-		k := e.ready[0]
-		e.ready = e.ready[1:]
+	for len(e.blocked.ready) > 0 {
+		k := e.blocked.ready[0]
+		e.blocked.ready = e.blocked.ready[1:]
 		if e.locks.Locked(lockOf(&k)) { // the key becomes ready again when that saga ends
 			continue
 		}
@@ -149,14 +68,14 @@ func (e *Engine) ServeReady() {
 		}
 		e.serveKey(&k)
 	}
-	e.ready = e.ready[:0:0]
+	e.blocked.ready = e.blocked.ready[:0:0]
 }
 
 // ServeReadyAfterTxn is like ServeReady, but first updates the shard's time, because the transaction may have run for
 // so long that a ready key has expired. now, if not nil, returns the node's time in Unix milliseconds.
 func (e *Engine) ServeReadyAfterTxn(now func() int64) {
-	if len(e.ready) > 0 && now != nil {
-		e.advance(now())
+	if len(e.blocked.ready) > 0 && now != nil {
+		e.clock.advance(e.KS, now())
 	}
 	e.ServeReady()
 }
@@ -165,7 +84,7 @@ func (e *Engine) ServeReadyAfterTxn(now func() int64) {
 // k is also queued, or nil if there is none. That other key became ready first, so the waiter must be served from
 // whatever the saga leaves in it.
 func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
-	q := e.waiting[watchKey{k.DB, string(k.Name)}]
+	q := e.blocked.queue(k)
 	if q == nil {
 		return nil
 	}
@@ -178,7 +97,7 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 		if len(b.recheck) == 0 || first != nil && first.saga < b.saga {
 			continue
 		}
-		other := e.waiting[watchKey{b.recheck[0].DB, string(b.recheck[0].Name)}]
+		other := e.blocked.queue(&b.recheck[0])
 		if other != nil && slices.ContainsFunc(other.waiters, func(w queuedWaiter) bool { return w.Saga == saga }) {
 			first = b
 		}
@@ -188,9 +107,8 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 
 // serveKey serves the key's waiters in queue order, for as long as the key can serve them.
 func (e *Engine) serveKey(k *keyspace.Key) {
-	at := watchKey{k.DB, string(k.Name)}
-	for i := 0; e.waiting[at] != nil && i < len(e.waiting[at].waiters); {
-		w := e.waiting[at].waiters[i]
+	for i := 0; e.blocked.queue(k) != nil && i < len(e.blocked.queue(k).waiters); {
+		w := e.blocked.queue(k).waiters[i]
 		switch e.serve(k, w) {
 		case served, alreadyClaimed:
 			e.RemoveWaiter(k, w.Waiter)
@@ -229,19 +147,19 @@ func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
 	out := reply.Writer{Proto: w.Proto}
 	var j keyspace.Journal
 	r := Request{Cmd: w.Serve, DB: int(k.DB), Slot: k.Slot, Key: 1, Args: w.Args(k.Name), Out: &out}
-	events := len(e.events)
+	events := len(e.outbox.events)
 	e.Step(&r, &j)
 	servable := len(out.Buf) > 0 && (out.Errs == 0 || w.FailsIfDeleted)
 	if !servable || !w.Claim() {
 		e.KS.Rollback(&j)
-		e.events = e.events[:events]
+		e.outbox.events = e.outbox.events[:events]
 		if !servable {
 			return notServable
 		}
 		return alreadyClaimed
 	}
 	e.KS.Commit(&j)
-	e.appendLog()
+	e.outbox.appendLog()
 	w.Done(out.Buf)
 	return served
 }
@@ -249,8 +167,8 @@ func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
 // probe runs the waiter's Probe command and reports whether it replied.
 func (e *Engine) probe(k *keyspace.Key, w queuedWaiter) bool {
 	var out reply.Writer
-	events := len(e.events)
-	defer func() { e.events = e.events[:events] }()
+	events := len(e.outbox.events)
+	defer func() { e.outbox.events = e.outbox.events[:events] }()
 	e.Step(&Request{Cmd: w.Probe, DB: int(k.DB), Slot: k.Slot, Key: 1, Args: w.Args(k.Name), Out: &out}, nil)
 	return len(out.Buf) > 0
 }
@@ -262,8 +180,11 @@ func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 		return notServable
 	}
 	b := e.grantKey(w.Saga, k)
-	b.offer, b.lastNotified = &SagaResponse{Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position}, e.resendClock()
-	e.notifyCoordinator(b.offer)
+	b.offer = &SagaResponse{
+		Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name), Position: w.position,
+	}
+	b.lastNotified = e.clock.resendTime(e.KS)
+	e.branches.notifyCoordinator(b.offer)
 	e.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }
@@ -278,7 +199,7 @@ func (e *Engine) withdrawOffer(b *branch) {
 	b.readOnly = true
 	e.branches.writers--
 	e.releaseLocks(b.saga)
-	e.ready = append(append(e.ready, b.recheck...), b.deferredReady...)
+	e.blocked.ready = append(append(e.blocked.ready, b.recheck...), b.deferredReady...)
 	b.recheck, b.deferredReady = nil, nil
 	e.ServeReady()
 }
@@ -295,7 +216,3 @@ func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 }
 
 func lockOf(k *keyspace.Key) locks.Key { return locks.Key{DB: k.DB, Name: string(k.Name)} }
-
-func sortKeys(keys []watchKey) {
-	slices.SortFunc(keys, func(a, b watchKey) int { return strings.Compare(a.name, b.name) })
-}

@@ -2,12 +2,11 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// To implement WATCH, a shard keeps an entry for each watched key with the version of its last change. A watcher
-// remembers the version at which it started watching, and EXEC compares the two.
-
-type watchKey struct {
-	db   uint8
-	name string
+// watchTable implements WATCH. It keeps an entry for each watched key with the version of its last change. A watcher
+// remembers the version at which it started watching, and EXEC compares the two. The zero value is an empty table.
+type watchTable struct {
+	entries map[keyID]*watchEntry
+	version uint64 // the last version issued for any key
 }
 
 type watchEntry struct {
@@ -15,74 +14,89 @@ type watchEntry struct {
 	changed  uint64 // version of the last change since the entry was created
 }
 
-// Watch adds a watcher to a key and returns the version to pass to Unchanged.
-func (e *Engine) Watch(k *keyspace.Key) (version uint64) {
-	e.KS.HideExpired = false
-	e.KS.Peek(k) // remove an expired key now, so that its expiry does not count as a change later
-	at := watchKey{k.DB, string(k.Name)}
-	entry := e.watched[at]
+// len returns the number of watched keys.
+func (t *watchTable) len() int { return len(t.entries) }
+
+// add adds a watcher to a key and returns the version to pass to unchanged.
+func (t *watchTable) add(ks *keyspace.Keyspace, k *keyspace.Key) (version uint64) {
+	ks.HideExpired = false
+	ks.Peek(k) // remove an expired key now, so that its expiry does not count as a change later
+	id := keyID{k.DB, string(k.Name)}
+	entry := t.entries[id]
 	if entry == nil {
+		if t.entries == nil {
+			t.entries = map[keyID]*watchEntry{}
+		}
 		// An earlier watcher, possibly from when the shard was on another node, may have missed changes, so the key
 		// counts as changed for it.
-		entry = &watchEntry{changed: e.versions}
-		e.watched[at] = entry
+		entry = &watchEntry{changed: t.version}
+		t.entries[id] = entry
 	}
 	entry.watchers++
-	e.versions++
-	if e.KS.Journaling() {
-		key := keyspace.Key{DB: k.DB, Name: []byte(at.name)}
-		e.KS.AddUndo(func() { e.Unwatch(&key) })
+	t.version++
+	if ks.Journaling() {
+		ks.AddUndo(func() { t.remove(id) })
 	}
-	return e.versions
+	return t.version
 }
 
-// Unchanged reports whether the key is unchanged since Watch returned version.
-func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
-	e.KS.HideExpired = false
-	e.KS.Peek(k) // expiry between WATCH and EXEC counts as a change
-	entry := e.watched[watchKey{k.DB, string(k.Name)}]
+// remove removes one watcher from a key.
+func (t *watchTable) remove(id keyID) {
+	if entry := t.entries[id]; entry != nil {
+		if entry.watchers--; entry.watchers == 0 {
+			delete(t.entries, id)
+		}
+	}
+}
+
+// clear removes all watchers.
+func (t *watchTable) clear() { t.entries = nil }
+
+// skipTo makes all future versions greater than version.
+func (t *watchTable) skipTo(version uint64) { t.version = max(t.version, version) }
+
+// unchanged reports whether the key is unchanged since add returned version.
+func (t *watchTable) unchanged(ks *keyspace.Keyspace, k *keyspace.Key, version uint64) bool {
+	ks.HideExpired = false
+	ks.Peek(k) // expiry between WATCH and EXEC counts as a change
+	entry := t.entries[keyID{k.DB, string(k.Name)}]
 	return entry != nil && entry.changed < version
 }
 
-// Unwatch removes one watcher from a key.
-func (e *Engine) Unwatch(k *keyspace.Key) {
-	at := watchKey{k.DB, string(k.Name)}
-	if entry := e.watched[at]; entry != nil {
-		if entry.watchers--; entry.watchers == 0 {
-			delete(e.watched, at)
+// touch marks a key as changed, if it is watched.
+func (t *watchTable) touch(ks *keyspace.Keyspace, k *keyspace.Key) {
+	if entry := t.entries[keyID{k.DB, string(k.Name)}]; entry != nil {
+		if was := entry.changed; ks.Journaling() {
+			ks.AddUndo(func() { entry.changed = was })
+		}
+		t.version++
+		entry.changed = t.version
+	}
+}
+
+// touchDB marks each watched key of db as changed if it exists in db or in other. For SWAPDB, other is the database
+// that replaces db; for a flush, it is db itself.
+func (t *watchTable) touchDB(ks *keyspace.Keyspace, db, other int) {
+	for _, name := range sortedNames(t.entries, db) { // Peek may expire keys, so the order matters
+		var here, there keyspace.Key
+		ks.Key(&here, db, []byte(name))
+		ks.Key(&there, other, []byte(name))
+		if ks.Peek(&here) != 0 || ks.Peek(&there) != 0 {
+			t.touch(ks, &here)
 		}
 	}
 }
+
+// Watch adds a watcher to a key and returns the version to pass to Unchanged.
+func (e *Engine) Watch(k *keyspace.Key) (version uint64) { return e.watches.add(e.KS, k) }
+
+// Unchanged reports whether the key is unchanged since Watch returned version.
+func (e *Engine) Unchanged(k *keyspace.Key, version uint64) bool {
+	return e.watches.unchanged(e.KS, k, version)
+}
+
+// Unwatch removes one watcher from a key.
+func (e *Engine) Unwatch(k *keyspace.Key) { e.watches.remove(keyID{k.DB, string(k.Name)}) }
 
 // Watched returns the number of watched keys.
-func (e *Engine) Watched() int { return len(e.watched) }
-
-func (e *Engine) touchWatched(k *keyspace.Key) {
-	if entry := e.watched[watchKey{k.DB, string(k.Name)}]; entry != nil {
-		if was := entry.changed; e.KS.Journaling() {
-			e.KS.AddUndo(func() { entry.changed = was })
-		}
-		e.versions++
-		entry.changed = e.versions
-	}
-}
-
-// TouchDB marks each watched key of db as changed if it exists in db or in other. For SWAPDB, other is the database
-// that replaces db; for a flush, it is db itself.
-func (e *Engine) TouchDB(db, other int) {
-	var at []watchKey
-	for k := range e.watched {
-		if int(k.db) == db {
-			at = append(at, k)
-		}
-	}
-	sortKeys(at) // Peek may expire keys, so the order must be deterministic
-	for _, k := range at {
-		var here, there keyspace.Key
-		e.KS.Key(&here, db, []byte(k.name))
-		e.KS.Key(&there, other, []byte(k.name))
-		if e.KS.Peek(&here) != 0 || e.KS.Peek(&there) != 0 {
-			e.touchWatched(&here)
-		}
-	}
-}
+func (e *Engine) Watched() int { return e.watches.len() }

@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// Recorder observes the data of a shard.
+type Recorder interface {
+	// Follow is called with the shard's keyspace, initially and whenever it is replaced.
+	Follow(ks *keyspace.Keyspace)
+	// Done is called after every command, and after anything else that may have changed data.
+	Done()
+}
+
+// Events is a list of keyspace events that have not been published yet.
+type Events []pendingEvent
+
+// outbox delivers a shard's changes to their consumers: the node's log, the feed for downstream servers, and the
+// subscribers to keyspace events. It holds events back until their changes are in the log.
+type outbox struct {
+	log        *changelog.Shard // nil if the node has no log or the log is asleep
+	dormantLog *changelog.Shard // becomes log when Engine.WakeLog is called
+	feed       *feed.Shard      // nil if there are no downstream servers
+	recorder   Recorder         // optional
+	effects    Effects
+	events     Events // of the running command, or of changes that have not been logged yet
+}
+
+func newOutbox(opts *Options) outbox {
+	o := outbox{effects: opts.Effects, recorder: opts.Recorder, log: opts.Changes}
+	if o.log != nil && o.log.Log().Asleep() {
+		o.log, o.dormantLog = nil, o.log
+	}
+	return o
+}
+
+// attach starts recording the changes of ks.
+func (o *outbox) attach(ks *keyspace.Keyspace) {
+	if o.recorder != nil {
+		o.recorder.Follow(ks)
+	}
+	if o.log != nil {
+		o.log.Attach(ks)
+	}
+}
+
+// finishCommand logs the changes of a command that is not part of a saga, and makes its reply depend on them.
+func (o *outbox) finishCommand(out *reply.Writer) {
+	if o.log != nil || o.feed != nil || len(o.events) > 0 {
+		out.After = max(out.After, o.appendLog())
+	}
+}
+
+// appendLog appends the changes since the last call to the log as one record, and then publishes their events. It
+// returns the record's position, or 0 if nothing has changed.
+func (o *outbox) appendLog() (at uint64) {
+	if o.log != nil {
+		at = o.log.AppendRecord()
+	}
+	if o.feed != nil {
+		o.feed.Flush()
+	}
+	if len(o.events) > 0 {
+		o.publish(o.events)
+		clear(o.events)
+		o.events = o.events[:0]
+	}
+	return at
+}
+
+// publish publishes keyspace events.
+func (o *outbox) publish(events Events) {
+	for _, n := range events {
+		o.effects.Notify(n.db, n.class, n.event, n.key)
+	}
+}
+
+// logID returns the ID by which the log knows the branch's saga.
+func (b *branch) logID() changelog.Saga {
+	return changelog.Saga{ID: uint64(b.saga), Attempt: b.attempt, InheritedFrom: uint64(b.inheritedFrom)}
+}
+
+// beginSaga attributes subsequent changes to the branch that will be passed to endSaga.
+func (o *outbox) beginSaga() {
+	if o.log != nil {
+		o.log.BeginSaga()
+	}
+}
+
+func (o *outbox) endSaga(b *branch) {
+	if o.log != nil {
+		o.log.EndSaga(&b.logged, b.logID())
+	}
+}
+
+// commitBranch logs the changes of a committed saga and publishes its events.
+func (o *outbox) commitBranch(b *branch) {
+	if o.log != nil {
+		o.log.Commit(&b.logged)
+	}
+	if o.feed != nil {
+		o.feed.EndSaga(b.feedID(), true)
+	}
+	o.publish(b.events)
+}
+
+// rollbackBranch undoes the changes of a message-based saga.
+func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
+	o.beginSaga()
+	ks.Rollback(&b.journal)
+	if o.endSaga(b); o.log != nil {
+		o.log.Abort(&b.logged)
+	}
+	if o.feed != nil {
+		o.feed.EndSaga(b.feedID(), false)
+	}
+}
+
+// WakeLog makes the shard start appending to the node's log, which was asleep when the shard was created. The log
+// contains neither the existing data nor the earlier changes of running sagas.
+func (e *Engine) WakeLog() {
+	if o := &e.outbox; o.dormantLog != nil {
+		o.log, o.dormantLog = o.dormantLog, nil
+		o.log.AttachAtEpoch(e.KS, e.assignment.epoch)
+	}
+}
+
+// Changelog returns the shard's part of the node's log, or nil if there is no log or it is asleep.
+func (e *Engine) Changelog() *changelog.Shard { return e.outbox.log }
+
+// DrainEvents moves the unpublished events to the end of list and returns the result. The caller passes it to
+// PublishEvents once the changes are in the log and can no longer be rolled back.
+func (e *Engine) DrainEvents(list Events) Events {
+	if o := &e.outbox; len(o.events) > 0 {
+		list = append(list, o.events...)
+		clear(o.events)
+		o.events = o.events[:0]
+	}
+	return list
+}
+
+// PublishEvents publishes keyspace events through Effects. It does not need the shard's mailbox lock.
+func (e *Engine) PublishEvents(events Events) { e.outbox.publish(events) }
