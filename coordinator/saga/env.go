@@ -19,60 +19,60 @@ import (
 
 // Env holds the state that all sagas of a node share.
 type Env struct {
+	// The commands and their programs.
 	Table *command.Table
-	Slots *topology.Slots
-	// Topology holds the latest topology, which maps shards to their primaries.
-	Topology *topology.Store
-	Shards   []*shard.Handle
+	registry
 
-	Log           *changelog.Log // the node's change log, or nil
+	// Where the data is.
+	Slots    *topology.Slots
+	Topology *topology.Store // the latest topology, which maps shards to their primaries
+	Shards   []*shard.Handle
+	Liveness Liveness
+
+	// What the shards of this node share.
+	Config      atomic.Pointer[engine.Config]
+	Log         *changelog.Log      // the node's change log, or nil
+	Memory      *shard.Memory       // keeps the node within its maxmemory
+	Tally       *engine.KeyCounter  // counts the keys in the shards; may be nil
+	KeyCounters engine.NodeCounters // accumulates the counters of the shards that this node has closed
+	Tracking    *engine.Tracking    // sends invalidations for client-side caching; nil if no client can cache keys
+
+	// Slices limits how much of a large value a command handles at a time.
+	Slices SliceLimits
+	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
+	Cold atomic.Bool
+
+	// Scripts and their workspaces.
 	Scripts       *script.Engine
 	ScriptTracker *ScriptTracker
 	// ScriptsDebug allows scripts to call DEBUG, so that tests can check how replies are converted.
 	ScriptsDebug atomic.Bool
-	Dial         Dial // for MIGRATE
-	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
-	Tracking *engine.Tracking
+	// Monitored is set while a MONITOR client needs the commands that scripts call, with their arguments.
+	Monitored atomic.Bool
+	// NewWorkspace returns an empty engine that covers all slots. If it is nil, scripts run without workspaces.
+	NewWorkspace func() *engine.Engine
+	workspaces   chan *workspace // idle workspaces
+
+	// The gateway provides the following functions.
+
+	// Dial connects to the target of MIGRATE.
+	Dial Dial
 	// OnScriptCalls, if not nil, receives the commands that a script called once the script has finished. It must not
 	// retain the slice.
 	OnScriptCalls func(calls []ScriptCall)
 	// OnDenied receives the ACL denials of scripts, on the client's goroutine. It must be set if any call has a User.
 	OnDenied func(client Local, user *acl.User, d acl.Denial)
-	// Monitored is set while a MONITOR client needs the commands that scripts call, with their arguments.
-	Monitored atomic.Bool
 	// InvalidateAll, if not nil, tells clients to drop all cached keys because databases were flushed or swapped.
 	InvalidateAll func()
 	// OnFlushAll, if not nil, is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 
-	Liveness Liveness
-	// Tally counts the keys in this node's shards. It may be nil.
-	Tally *engine.KeyCounter
-	// Memory keeps the node within its maxmemory.
-	Memory *shard.Memory
-	// KeyCounters accumulates the counters of the shards that this node has closed.
-	KeyCounters engine.NodeCounters
-
-	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
-	Cold   atomic.Bool
-	Slices SliceLimits
-
-	// Config is the configuration of the shards.
-	Config atomic.Pointer[engine.Config]
-	// NewWorkspace returns an empty engine that covers all slots. If it is nil, scripts run without workspaces.
-	NewWorkspace func() *engine.Engine
-
-	// Eras tells participants which outcomes they may forget.
-	Eras participant.Eras
-
-	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
-	lastAttempt atomic.Uint64 // the latest attempt number of any saga
-	lastSeed    atomic.Uint32 // the number of script seeds issued
-
-	registry
-
-	workspaces chan *workspace
+	// The numbering of sagas. These fields are written often, so they are kept away from those that commands read.
+	Eras        participant.Eras // tells participants which outcomes they may forget
+	lastID      atomic.Uint64    // the latest saga ID, without the incarnation
+	lastAttempt atomic.Uint64    // the latest attempt number of any saga
+	lastSeed    atomic.Uint32    // the number of script seeds issued
 }
 
 // registry holds what this package knows about each command. Its slices are indexed by command.Info.ID.

@@ -7,21 +7,21 @@ type counters struct{ hits, misses, expired, evicted, collected uint64 }
 
 func (ks *Keyspace) countLookup(r data.Ref) {
 	if r != 0 {
-		ks.hits++
+		ks.counters.hits++
 	} else {
-		ks.misses++
+		ks.counters.misses++
 	}
 }
 
 // UncountHit removes the last hit from the counters. It is used when a command is restarted and would count its lookup
 // twice.
-func (ks *Keyspace) UncountHit() { ks.hits-- }
+func (ks *Keyspace) UncountHit() { ks.counters.hits-- }
 
 // Lookups returns the number of hits and misses that Find has counted.
-func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.hits, ks.misses }
+func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.counters.hits, ks.counters.misses }
 
 // EvictedTotal returns the number of keys that have been evicted.
-func (c *counters) EvictedTotal() uint64 { return c.evicted }
+func (ks *Keyspace) EvictedTotal() uint64 { return ks.counters.evicted }
 
 // Counters holds the cumulative counters of one or more keyspaces, indexed by the constants below.
 type Counters [5]uint64
@@ -60,7 +60,8 @@ func (c Counters) Max(other Counters) Counters {
 }
 
 // Counters returns all counters.
-func (c *counters) Counters() Counters {
+func (ks *Keyspace) Counters() Counters {
+	c := &ks.counters
 	return Counters{
 		CountHits: c.hits, CountMisses: c.misses, CountExpired: c.expired, CountEvicted: c.evicted, CountCollected: c.collected,
 	}

@@ -151,6 +151,6 @@ func (ks *Keyspace) Evict(p Policy, k *Key, minScore uint64) bool {
 		return false
 	}
 	ks.Remove(k, r)
-	ks.evicted++
+	ks.counters.evicted++
 	return true
 }

@@ -6,14 +6,14 @@ import "github.com/troupedb/troupe/shard/data"
 // the key's object.
 func (ks *Keyspace) expire(k *Key, r data.Ref) {
 	ks.Remove(k, r)
-	ks.expired++
+	ks.counters.expired++
 	if ks.Events != nil {
 		ks.Events.Expired(k)
 	}
 }
 
 // ExpiredTotal returns the number of keys that have expired.
-func (ks *Keyspace) ExpiredTotal() uint64 { return ks.expired }
+func (ks *Keyspace) ExpiredTotal() uint64 { return ks.counters.expired }
 
 // ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes those that
 // have expired and returns their number. It leaves keys for which skip returns true, such as those that a saga has

@@ -38,9 +38,9 @@ func (ks *Keyspace) Collect(n int) {
 		return
 	}
 	if dead, ok := g.(*flushedDB); ok {
-		ks.collected += uint64(dead.db.keys)
+		ks.counters.collected += uint64(dead.db.keys)
 	} else {
-		ks.collected++
+		ks.counters.collected++
 	}
 }
 

@@ -81,51 +81,63 @@ type Keyspace struct {
 	Arena *data.Arena
 	// Events may be set once, before use.
 	Events Events
-	// ActiveExpiryOff suspends ExpireSome, as DEBUG SET-ACTIVE-EXPIRE 0 does.
-	ActiveExpiryOff bool
+
+	// The engine sets the next four fields for each command.
+
 	// CountLookups makes Find count hits and misses. It is set for read-only commands.
 	CountLookups bool
 	// NoTouch makes Find leave the access clock unchanged. It is set for clients that use CLIENT NO-TOUCH.
 	NoTouch bool
+	// HideExpired makes Peek treat an expired key as missing without removing it. It is set for read-only commands
+	// while Paused is set.
+	HideExpired bool
+	// OnNewOrMiss, if not nil, is called for each key that is created, and with missed set for each miss that Find
+	// counts. It is set only while a command is running.
+	OnNewOrMiss func(k *Key, missed bool)
+
+	// ActiveExpiryOff suspends ExpireSome, as DEBUG SET-ACTIVE-EXPIRE 0 does.
+	ActiveExpiryOff bool
+	// Paused suspends ExpireSome during CLIENT PAUSE.
+	Paused bool
+
 	// DirtyCounts has a bit for each database whose key count may have changed since the field was last cleared.
 	// BeforeCountChange, if not nil, is called before the first such change.
 	DirtyCounts       uint32
 	BeforeCountChange func()
 
-	counters
-
-	clock        uint32
-	accessPolicy AccessPolicy
-	// Paused suspends ExpireSome during CLIENT PAUSE. HideExpired is set for read-only commands during such a pause,
-	// and makes Peek treat an expired key as missing without removing it.
-	Paused, HideExpired bool
-	uses                uint64 // number of LFU accesses; seeds the probabilistic increment
-
+	// The slot range and the hash function never change.
 	first, count int
-	garbage      []garbage
-	hash         data.Hasher
 	seed         uint64
+	hash         data.Hasher
+
+	// Time, in Unix milliseconds.
 	now          int64
 	expiryCutoff int64 // keys that expire by this time count as expired; equals now except under FreezeExpiry
-	journal      *Journal
-	observers    []Observer
-	observed     bool // there is a journal or an observer
 
-	// OnNewOrMiss, if not nil, is called for each key that is created, and with missed set for each miss that Find
-	// counts. It is set only while a command is running.
-	OnNewOrMiss    func(k *Key, missed bool)
-	scratchKey     Key    // a copy
+	// Access statistics, for eviction and INFO.
+	accessPolicy AccessPolicy
+	clock        uint32 // the access clock that a key gets when it is used now
+	uses         uint64 // number of LFU accesses; seeds the probabilistic increment
+	counters     counters
+
+	// The recipients of changes, and the buffers for reports to them.
+	journal        *Journal
+	observers      []Observer
+	observed       bool   // there is a journal or an observer
+	scratchKey     Key    // copy of the key being reported
 	scratchElement []byte // copy of the element being reported
 	cachedObject   Object // the large value of the last report; nil if its key may have changed
-	cachedKey      Key    // of toldOf
+	cachedKey      Key    // the key of cachedObject
 
-	dbs        [Databases]db // PrefetchFields covers the fields above and the first database
-	objects    []Object
-	objectFree []uint32
-	// objectIndexBytes is the amount currently charged to the arena for objects and objectFree.
-	objectIndexBytes int64
-	expiredScratch   []data.Ref // scratch for ExpireSome
-	packedScratch    []byte     // scratch for GrowPacked
+	// The data. PrefetchFields covers everything up to the first database, so rarely used fields belong after dbs.
+	garbage          []garbage // deleted data that Collect has yet to free
+	dbs              [Databases]db
+	objects          []Object // the large values
+	objectFree       []uint32 // unused indexes of objects
+	objectIndexBytes int64    // the amount currently charged to the arena for objects and objectFree
+
+	expiredScratch []data.Ref // scratch for ExpireSome
+	packedScratch  []byte     // scratch for GrowPacked
 }
 
 type db struct {

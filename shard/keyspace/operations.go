@@ -32,8 +32,8 @@ const (
 	opRename  = 14 // source key, destination key (which must not exist)
 	opExpire  = 15 // key, expiry
 	opCount   = 16 // expected number of elements in the table
-	// opPatch: key, kind and form, expiry, clock of a small collection that the key has already, and what appendPatch
-	// writes.
+	// opPatch modifies an existing small collection. It has a key, kind and form, expiry, access clock, and the output
+	// of appendPatch. See Recorder.PatchFrom.
 	opPatch = 17
 )
 

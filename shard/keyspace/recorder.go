@@ -13,7 +13,7 @@ import (
 // The Recorder only notes which keys change, and reads their values when Drain builds a record, so a key that a command
 // changes ten times appears in the record once. For a large value, it records only the parts that have changed.
 type Recorder struct {
-	// PatchFrom, if not 0, is from how many bytes on a small collection that changes is written as a patch.
+	// PatchFrom, if not 0, is the minimum size in bytes at which a changed small collection is encoded as a patch.
 	PatchFrom int
 
 	writer

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unsafe"
+
+	"github.com/troupedb/troupe/actors/invariants"
 )
 
 // Key identifies what a lock covers: one key of a database or, if All is set, every key of every database.
@@ -25,21 +27,26 @@ type Table struct {
 	// Seed is the seed for hashing keys.
 	Seed uint64
 
-	keys        index // individual keys that are locked or waited for
-	allKeys     entry // the lock on all keys
-	owners      SagaMap[uint64, claims]
+	// The locks, by key and by saga.
+	keys    index // individual keys that are locked or waited for
+	allKeys entry // the lock on all keys
+	owners  SagaMap[uint64, claims]
+
+	// Totals over the locks, which checkInvariants verifies.
 	held        int // locks held on individual keys; a shared lock counts once per holder
 	multiShared int // keys with more than one sharer
 	waiting     int // waiters in all queues
 
+	// A waiting command ranks behind every saga seen so far, and behind earlier commands.
 	youngest uint64 // the youngest saga seen
-	arrivals uint64
+	arrivals uint64 // the number of commands that have had to wait
+
+	// The queues that Next has yet to check.
 	dirty    []*entry // dirty[dirtyAt:] are the entries whose waiters may be able to proceed
 	dirtyAt  int
-	allDirty bool
+	allDirty bool // all entries count as dirty
 
 	// Spare claims, so that an uncontended saga does not allocate.
-
 	spare  *claims // free list
 	spares int
 }
@@ -237,6 +244,9 @@ func (t *Table) Release(owner uint64) {
 		*c = claims{keys: c.keys[:0], next: t.spare}
 		t.spare = c
 		t.spares++
+	}
+	if invariants.Enabled {
+		t.checkInvariants()
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// committedAndKept stands for the kind of an engine.AnswerCommitted with Kept.
+// committedAndRetained is the encoded kind of an engine.ResponseCommitted that has OutcomeRetained set.
 const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
 
 // AppendSagaResponse appends the encoding of a to dst.

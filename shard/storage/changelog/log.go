@@ -2,51 +2,57 @@ package changelog
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/troupedb/troupe/actors/invariants"
 )
 
 // chunkBytes is the size of the buffers that the log allocates for records.
 const chunkBytes = 1 << 20
 
 // Log is a node's log. It is safe for concurrent use.
+//
+// The commit position never decreases and never exceeds the position of the last record.
 type Log struct {
+	// The positions are written under mu, and can be read without it.
 	committed atomic.Uint64
 	last      atomic.Uint64
-	mode
+
+	// These settings are read for every record and rarely change.
+	asleep          atomic.Bool  // shards do not append to the log
+	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
+	patchFrom       atomic.Int32 // see EnablePatches
+
 	_ [36]byte // padding, so that loads of the fields above do not contend with appends
 
+	// mu guards the fields of this group, which hold the records until they are flushed.
 	mu            sync.Mutex
-	chunk         []byte // buffer to which new records are appended
-	spareChunk    []byte // replaces chunk while the readers consume it
-	queuedBytes   int    // length of the prefix of chunk that is already in pending
-	pending       []batch
+	chunk         []byte     // buffer to which new records are appended
+	spareChunk    []byte     // replaces chunk while the readers consume it
+	queuedBytes   int        // length of the prefix of chunk that is already in pending
+	pending       []batch    // records that no reader has seen yet
 	sparePending  []batch    // reusable memory for pending
 	sequences     []sequence // indexed by shard
-	readers       []*Reader
-	commitWaiters []func() // called once when the commit position advances
+	readers       []*Reader  // replaced, never changed, so that a flush can use it without mu
+	commitWaiters []func()   // called once when the commit position advances
 
-	flushMu sync.Mutex // held while readers consume records
-	flushed atomic.Uint64
+	// flushMu is held while readers consume records, and is acquired before mu.
+	flushMu sync.Mutex
+	flushed atomic.Uint64 // the position up to which records have been flushed to the readers
 
 	sagas sagaTable
 }
 
-// mode holds settings that are read for every record and rarely change.
-type mode struct {
-	asleep          atomic.Bool  // shards do not append to the log
-	hasRemoteReader atomic.Bool  // committing a record needs a round trip; see Reader.SetRemote
-	patchFrom       atomic.Int32 // see EnablePatches
-}
-
 // Wake activates a log that was created by NewAsleep. Each shard starts appending to it once engine.Engine.WakeLog has
 // been called.
-func (m *mode) Wake() { m.asleep.Store(false) }
+func (l *Log) Wake() { l.asleep.Store(false) }
 
 // EnablePatches allows future records to encode changes to small collections of at least from bytes as patches. See
 // keyspace.Recorder.PatchFrom.
-func (m *mode) EnablePatches(from int32) { m.patchFrom.Store(from) }
+func (l *Log) EnablePatches(from int32) { l.patchFrom.Store(from) }
 
 // batch is a run of complete records.
 type batch struct {
@@ -80,6 +86,15 @@ func (l *Log) Last() uint64 { return l.last.Load() }
 // Committed returns the commit position, up to which all readers have stored the log.
 func (l *Log) Committed() uint64 { return l.committed.Load() }
 
+// setCommitted advances the commit position. The caller must hold l.mu.
+func (l *Log) setCommitted(position uint64) {
+	if invariants.Enabled && (position < l.committed.Load() || position > l.last.Load()) {
+		panic(fmt.Sprintf("changelog: commit position moves from %d to %d in a log that ends at %d",
+			l.committed.Load(), position, l.last.Load()))
+	}
+	l.committed.Store(position)
+}
+
 // append appends a Changes record and returns its position. It assigns sequence numbers to the parts and then clears
 // them.
 func (l *Log) append(parts []Part) uint64 {
@@ -102,7 +117,7 @@ func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 	if len(l.readers) == 0 {
 		end := l.last.Load() + uint64(size)
 		l.last.Store(end)
-		l.committed.Store(end)
+		l.setCommitted(end)
 		return end
 	}
 	if len(l.chunk)+size > cap(l.chunk) {
@@ -301,7 +316,7 @@ func (l *Log) updateReaders(change func()) {
 	}
 	var due []func()
 	if committed > l.committed.Load() {
-		l.committed.Store(committed)
+		l.setCommitted(committed)
 		due, l.commitWaiters = l.commitWaiters, nil
 	}
 	l.mu.Unlock()

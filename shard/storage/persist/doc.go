@@ -1,11 +1,13 @@
-// Package persist keeps the data of a node's shards on its disk.
+// Package persist stores the data of a node's shards on disk.
 //
-// A Store writes the node's log of changes (shard/storage/changelog) to a sequence of segments. A segment's name is the
-// position at which it begins. Now and then the Store makes a checkpoint: it copies each shard, while that serves,
-// to a file of its own, which is exact at a position of the log. After that the segments before are removed.
-// Open reads the checkpoints, and carries out the records of the log that come after each.
+// A Store writes the node's log (package changelog) to a sequence of segment files, each named after the position at
+// which it starts. Periodically the Store takes checkpoints: it copies each shard, which keeps serving, to a file that
+// is consistent at some log position, and then removes the segments that are no longer needed. Open loads the
+// checkpoints and replays the records that follow each one.
 //
-// Both kinds of files are sequences of frames, see frame. A crash may leave the end of the newest segment
-// unfinished; Open cuts that off. Any other damage is an error. Each frame of the log says up to where the log
-// was durable when it was written, so a bad frame before that is damage, not an unfinished write.
+// Both kinds of file are sequences of checksummed frames. A crash may leave a torn write at the end of the log, which
+// Open truncates. Any other damage is an error. Each frame of the log records how far the log was durable when it was
+// written, so a bad frame before that position is corruption and not a torn write.
+//
+// A Spool uses the same frames to store what a replica receives from its primary.
 package persist

@@ -21,7 +21,7 @@ import (
 
 const shards = 3
 
-// More: go test ./shard/storage/persist -seeds 1000
+// For a longer run, use: go test ./shard/storage/persist -seeds 1000
 var seeds = flag.Uint64("seeds", 12, "how many histories TestRestarts tries")
 
 // node is a set of shards with a disk, which can crash and restart.

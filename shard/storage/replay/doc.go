@@ -1,3 +1,4 @@
-// Package replay carries out a node's log of changes (shard/storage/changelog) on copies of its shards: those that the node's
-// next process finds on the disk (shard/storage/persist), and those that another node has (shard/storage/standby).
+// Package replay applies a node's log (package changelog) to in-memory copies of its shards. It is used to recover a
+// restarted node from disk (package persist) and to keep a replica on another node up to date (package standby). A
+// Replay parses the records and hands their operations to a pool of workers, and its result is a State.
 package replay

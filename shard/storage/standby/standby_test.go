@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// More: go test ./shard/storage/standby -seeds 1000
+// For a longer run, use: go test ./shard/storage/standby -seeds 1000
 var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
 
 // directLink delivers frames to a standby synchronously.
