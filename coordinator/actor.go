@@ -38,7 +38,7 @@ func (n *Coordinators) AttachShards() {
 
 // OnPanic implements Runtime.
 func (a *actorRuntime) OnPanic(id engine.SagaID, p any) {
-	slog.Error("transaction coordinator panicked", "saga", id, "panic", p, "stack", string(debug.Stack()))
+	slog.Error("transaction coordinator panicked", "transaction", id, "panic", p, "stack", string(debug.Stack()))
 }
 
 // supervisor is the parent actor of all sagas that are not driven by an event loop.

@@ -83,5 +83,5 @@ func (r *logAdapter) warn(what, detail string) {
 	r.lastWarning, r.suppressed = now, 0
 	r.mu.Unlock()
 	const longest = 400 // The detail may quote untrusted input.
-	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "more_since_last", suppressed)
+	r.logger.Warn(what, "detail", detail[:min(len(detail), longest)], "suppressed", suppressed)
 }

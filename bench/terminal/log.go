@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 	"sync"
 )
 
@@ -29,33 +28,8 @@ type logHandler struct {
 	line *logLine
 }
 
-// A message that starts with nodePrefix is about the node that the attribute nodeKey names.
-const (
-	nodePrefix = "a node "
-	nodeKey    = "node"
-)
-
-// withNodeName moves the node's name from the attributes into a message that starts with nodePrefix.
-func withNodeName(r slog.Record) slog.Record {
-	what, about := strings.CutPrefix(r.Message, nodePrefix)
-	if !about {
-		return r
-	}
-	n := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == nodeKey {
-			n.Message = "node " + a.Value.String() + " " + what
-		} else {
-			n.AddAttrs(a)
-		}
-		return true
-	})
-	return n
-}
-
 // Handle implements slog.Handler.
 func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
-	r = withNodeName(r)
 	h.line.mu.Lock()
 	defer h.line.mu.Unlock()
 	h.line.header = fmt.Sprintf("%s %s %s ", r.Time.Format("15:04:05"), h.line.level(r.Level), r.Message)

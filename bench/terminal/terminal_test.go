@@ -89,11 +89,10 @@ func TestHumanReadableLog(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(newLogHandler(&out, Style{}, slog.LevelInfo)).With("node", "n1")
 	log.Debug("nothing")
-	log.Warn("it is down", "shards", 5, "why", "no answer")
-	slog.New(newLogHandler(&out, Style{}, slog.LevelInfo)).Warn("a node has left: it has handed over what it had", "node", "n2", "shards", 5)
-	slog.New(newLogHandler(&out, Style{}, slog.LevelInfo)).Info("it is back")
-	want := regexp.MustCompile(`^\d\d:\d\d:\d\d WARN it is down node=n1 shards=5 why="no answer"\n` +
-		`\d\d:\d\d:\d\d WARN node n2 has left: it has handed over what it had shards=5\n\d\d:\d\d:\d\d INFO it is back \n$`)
+	log.Warn("node down", "shards", 5, "error", "no answer")
+	slog.New(newLogHandler(&out, Style{}, slog.LevelInfo)).Info("node up")
+	want := regexp.MustCompile(`^\d\d:\d\d:\d\d WARN node down node=n1 shards=5 error="no answer"\n` +
+		`\d\d:\d\d:\d\d INFO node up \n$`)
 	if !want.MatchString(out.String()) {
 		t.Errorf("%q", out.String())
 	}

@@ -32,7 +32,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	}
 	if clients < int64(cfg.MaxClients) {
 		cfg.Logger.Warn("maxclients reduced to fit the open file limit; raise `ulimit -n`",
-			"maxclients", clients, "asked", cfg.MaxClients, "files", openFileLimit(0), "needed", int64(cfg.MaxClients)+applier.reservedFiles)
+			"maxclients", clients, "requested", cfg.MaxClients, "files", openFileLimit(0), "needed", int64(cfg.MaxClients)+applier.reservedFiles)
 	}
 	initial := map[string]string{
 		"bind":                 cfg.Bind,

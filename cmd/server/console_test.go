@@ -61,7 +61,7 @@ func TestConsoleCommands(t *testing.T) {
 		{`{"line":"PUBLISH a b"}`, `"locked":true`},
 		{`{"line":"GET a"}`, `"text":"(nil)"`},
 		{`{"line":"set \"a b\" 'c\\'d'","unlocked":true}`, `"value":"OK"`},
-		{`{"words":["get","a b"]}`, `"value":"c'd"`},
+		{`{"args":["get","a b"]}`, `"value":"c'd"`},
 		{`{"line":"*1"}`, `unknown command`},
 		{`{"line":"get \"a"}`, `quotes`},
 		{`{"line":"nonsense"}`, `unknown command`},
@@ -105,7 +105,7 @@ func TestConsoleAccessControl(t *testing.T) {
 		t.Errorf("cross-site command: got status %d, want 403", code)
 	}
 	_, base = startWithConsole(t, "secret")
-	for _, path := range []string{"/view", "/live", "/past?step=1", "/log", "/commands"} {
+	for _, path := range []string{"/view", "/live", "/history?step=1", "/log", "/commands"} {
 		if code, _ := fetch(t, "GET", base+path, ""); code != http.StatusUnauthorized {
 			t.Errorf("%s without a login: got status %d, want 401", path, code)
 		}
@@ -146,7 +146,7 @@ func TestHotKeys(t *testing.T) {
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))
 	c.read("", ":4000 ", longTimeout)
 	look := func(name string, ask func(i int)) {
-		want := `"hot":[{"name":"` + name + `"`
+		want := `"hot_keys":[{"name":"` + name + `"`
 		for end := time.Now().Add(longTimeout); ; {
 			for i := range 300 {
 				ask(i)
@@ -178,7 +178,7 @@ func TestKeyPatterns(t *testing.T) {
 	}
 	want := `"patterns":[{"name":"queue:*","keys":1000,`
 	for end := time.Now().Add(longTimeout); ; time.Sleep(time.Millisecond) {
-		if _, text := fetch(t, "GET", base+"/names", ""); strings.Contains(text, want) && strings.Contains(text, `{"name":"user:*","keys":1000,`) {
+		if _, text := fetch(t, "GET", base+"/key-patterns", ""); strings.Contains(text, want) && strings.Contains(text, `{"name":"user:*","keys":1000,`) {
 			return
 		} else if time.Now().After(end) {
 			t.Fatalf("got %s", text)

@@ -107,7 +107,7 @@ func TestConsoleWhileLoading(t *testing.T) {
 	}
 	go join(configs[1])
 	var lookers sync.WaitGroup
-	for _, path := range []string{"/metrics", "/view", "/names", "/commands"} {
+	for _, path := range []string{"/metrics", "/view", "/key-patterns", "/commands"} {
 		lookers.Go(func() {
 			for status("/ready") != http.StatusOK {
 				if code := status(path); code != http.StatusOK || time.Now().After(end) {

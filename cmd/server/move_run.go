@@ -127,7 +127,7 @@ func (v *mover) begin(p topology.Assignment) {
 func (v *mover) finish(current topology.Assignment) {
 	verdict := migrate.OutcomeOf(v.initial, current)
 	log := v.g.log.With("shard", v.shard, "move", v.initial.MoveID, "from", v.initial.Primary, "to", v.initial.MoveTarget,
-		"end", verdict.String(), "took", time.Since(v.startedAt))
+		"outcome", verdict.String(), "duration", time.Since(v.startedAt))
 	if s := v.source; s != nil {
 		st := s.Status()
 		log = log.With("keys", st.Keys, "bytes", st.Bytes)

@@ -267,7 +267,7 @@ func TestConsoleUsers(t *testing.T) {
 		method := map[bool]string{true: "GET", false: "POST"}[line == ""]
 		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+in.Token)
 	}
-	for _, c := range [][2]string{{"/view"}, {"/names"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"}} {
+	for _, c := range [][2]string{{"/view"}, {"/key-patterns"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"}} {
 		for text, end := "", time.Now().Add(longTimeout); !strings.Contains(text, "shop:"); {
 			for i := range 200 {
 				admin.expect([]string{"SET bank:1 x", "SET shop:1 x"}[i%2], "OK")
@@ -314,7 +314,7 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 	for _, line := range []string{
 		"RANDOMKEY", "SLOWLOG GET 100", fmt.Sprint("CLUSTER GETKEYSINSLOT ", slot.Of([]byte("bank:1")), " 10"),
 		`EVAL "return redis.call('KEYS', '*')" 0`, `EVAL_RO "return redis.call('RANDOMKEY')" 1 shop:1`,
-		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE STATS 1 0 NAMES", "HOTKEYS GET", "CLIENT LIST",
+		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE STATS 1 0 PATTERNS", "HOTKEYS GET", "CLIENT LIST",
 	} {
 		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
 		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text, "bank") {

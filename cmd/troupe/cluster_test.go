@@ -46,18 +46,18 @@ func threeNodes() *session.ClusterStatus {
 	st.Nodes[2].Keys, st.Nodes[2].LastHeartbeat = 187_497, testTime-300_000
 	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
 	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
-	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "busy"}}
+	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "command_load"}}
 	st.Links = []session.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
 	return st
 }
 
-const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\nNODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1 234 567  up, this node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\nnode-3  10.0.0.3:6381  d     1       187 497    down for 60 min\n\nMOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
+const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\nNODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\nnode-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\nMOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
 
 const shardsOfThree = `
 Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3
 
 SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
-0      0-4095       node-1  5      1 234 000  up
+0      0-4095       node-1  5      1,234,000  up
 1      4096-8191    node-1  7      567        up
 2      8192-12287   node-2  6      10         up, moving to node-1
 3      12288-16383  node-3  4      -          DOWN, lost about 70 keys 3 min ago
@@ -107,7 +107,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"KEYS       REPLICAS          STATE\n", "1 234 567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187 497    -  ",
+		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187,497    -  ",
 		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster", "up, under-replicated\n",
 		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {
@@ -160,7 +160,7 @@ func TestManyShardsShareLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, got, _ := strings.Cut(out.String(), "\nSHARD ")
-	for i, want := range []string{"0-6 0-111 6 7 up", "7 112-127 7 1 up, lost data", "8-1023 128-16383 1023 1 016 up"} {
+	for i, want := range []string{"0-6 0-111 6 7 up", "7 112-127 7 1 up, lost data", "8-1023 128-16383 1023 1,016 up"} {
 		line := strings.Fields(strings.Split(got, "\n")[i+1])
 		text := strings.Join(append(line[:2:2], line[3:]...), " ") // drop the node column
 		if !strings.HasPrefix(text, want) {
@@ -301,7 +301,7 @@ func TestClusterErrors(t *testing.T) {
 		{"rebalance", port, "the catalog has no leader now"},
 		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
 		{"drain node-3", port, "node node-3 is down and cannot be drained"},
-		{"remove node-3", port, "Node node-3 is down with 1 shard and 187 497 keys that no other node has.\nRemoving it permanently loses this data"},
+		{"remove node-3", port, "Node node-3 is down with 1 shard and 187,497 keys that no other node has.\nRemoving it permanently loses this data"},
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
@@ -328,7 +328,7 @@ func TestRecoverCommand(t *testing.T) {
 	}
 	f.st.Quorum, f.st.Missing = false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
 	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
-	if want := "Missing nodes: node-2, node-3, with 2 shards and 187 507 keys that no other node has."; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "Missing nodes: node-2, node-3, with 2 shards and 187,507 keys that no other node has."; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if asked := f.takeCalls(); asked != "" {
@@ -369,7 +369,7 @@ func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 }
 
 func TestNumberFormatting(t *testing.T) {
-	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1 000", 1234567: "1 234 567"} {
+	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
 		if got := formatCount(n); got != want {
 			t.Errorf("count(%d) = %s", n, got)
 		}

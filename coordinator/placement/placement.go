@@ -44,7 +44,7 @@ const (
 	Busy                   // its primary handles too many commands
 )
 
-var reasonNames = [...]string{"orphan", "evacuate", "even", "load", "busy"}
+var reasonNames = [...]string{"orphan", "evacuate", "shard_count", "data_size", "command_load"}
 
 // String returns the reason's machine-readable name, or "" for a reason that this version does not know.
 func (r Reason) String() string {

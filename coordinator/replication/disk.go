@@ -121,7 +121,7 @@ func (dm diskManager) handleError(c *localReplica, err error) {
 	}
 	_ = c.disk.files.close() // would report the same error
 	c.disk = diskState{failedAt: time.Now()}
-	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "member", c.primary.Member,
+	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary", c.primary.Member,
 		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID))))
 }
 

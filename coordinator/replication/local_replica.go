@@ -258,7 +258,7 @@ func (c *localReplica) applyFrame(b []byte) error {
 // OnClose implements LinkReader. The replica keeps its data.
 func (c *localReplica) OnClose(error) {
 	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
-		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "member", c.primary.Member, "error", *err)
+		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", c.primary.Member, "error", *err)
 	}
 	now := time.Now()
 	c.disconnectedAt.Store(&now)
@@ -363,7 +363,7 @@ func (c *localReplica) drop() {
 func (c *localReplica) free() {
 	c.standby.Close()
 	if err := c.disk.files.close(); err != nil {
-		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "member", c.primary.Member, "error", err)
+		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary", c.primary.Member, "error", err)
 	}
 }
 

@@ -62,9 +62,9 @@ func New(start map[string]string, m Node) (*Store, error) {
 // Metadata describes a setting for display to users.
 type Metadata struct {
 	Default string `json:"default"`
-	PerNode bool   `json:"of_node"` // each node has its own value
-	Fixed   bool   `json:"fixed"`   // CONFIG SET cannot change it
-	Ignored string `json:"ignored"` // why it has no effect, or "" if it has one
+	PerNode bool   `json:"per_node"` // each node has its own value
+	Fixed   bool   `json:"fixed"`    // CONFIG SET cannot change it
+	Ignored string `json:"ignored"`  // why it has no effect, or "" if it has one
 }
 
 // Describe returns the metadata of all settings by name, excluding aliases.

@@ -154,8 +154,8 @@ type LossAcknowledger interface {
 
 // ReplicationStatus describes the cluster's replication.
 type ReplicationStatus struct {
-	ReplicationFactor int              `json:"copies"`    // target number of nodes per shard, including the primary
-	Failovers         []FailoverStatus `json:"takeovers"` // recent failovers, oldest first
+	ReplicationFactor int              `json:"replication_factor"` // target number of nodes per shard, including the primary
+	Failovers         []FailoverStatus `json:"failovers"`          // recent failovers, oldest first
 }
 
 // FailoverStatus describes a failover from one node to another.
@@ -163,7 +163,7 @@ type FailoverStatus struct {
 	From               topology.MemberNumber `json:"from"`
 	To                 topology.MemberNumber `json:"to"`
 	At                 int64                 `json:"at"`
-	UnresponsiveMillis int64                 `json:"silent"` // how long From had been unresponsive, or 0 if unknown
+	UnresponsiveMillis int64                 `json:"unresponsive_ms"` // how long From had been unresponsive, or 0 if unknown
 	Shards             int                   `json:"shards"`
 }
 
@@ -190,7 +190,7 @@ type NodeStatus struct {
 	ActorPort       int                   `json:"actor_port"`
 	PeerPort        int                   `json:"peer_port"`
 	Incarnation     uint64                `json:"incarnation"`
-	LastHeartbeat   int64                 `json:"heard"` // time of its last heartbeat
+	LastHeartbeat   int64                 `json:"last_heartbeat"` // time of its last heartbeat
 	// Stall names the event loop or shard that is blocked. It is empty while the node is making progress.
 	Stall string `json:"stall,omitempty"`
 	NodeData
@@ -205,13 +205,13 @@ type NodeData struct {
 	Witness bool `json:"witness"`
 	// Restarting is true during a graceful restart. The node is expected back, so its replicas are not re-created
 	// elsewhere.
-	Restarting bool `json:"rests"`
+	Restarting bool `json:"restarting"`
 	// InSync lists the nodes that hold a replica of all of this node's shards. Syncing lists those that are receiving a
 	// full sync.
-	InSync  []topology.MemberNumber `json:"copied_by"`
-	Syncing []topology.MemberNumber `json:"filled_at"`
+	InSync  []topology.MemberNumber `json:"in_sync"`
+	Syncing []topology.MemberNumber `json:"syncing"`
 	// SyncETA is the estimated completion time of those full syncs, or 0 if unknown.
-	SyncETA int64 `json:"filled_until"`
+	SyncETA int64 `json:"sync_eta"`
 	// StoredAt is the node that has an on-disk replica of all of this node's shards, and that is promoted if this node
 	// is removed. It is 0 if there is none.
 	StoredAt topology.MemberNumber `json:"stored_at"`
@@ -224,14 +224,14 @@ type ShardStatus struct {
 	Shard           int                   `json:"shard"`
 	FirstSlot       int                   `json:"first_slot"`
 	LastSlot        int                   `json:"last_slot"`
-	Primary         topology.MemberNumber `json:"owner"` // 0 if the shard is unassigned
+	Primary         topology.MemberNumber `json:"primary"` // 0 if the shard is unassigned
 	Epoch           uint64                `json:"epoch"`
-	Up              bool                  `json:"up"`        // the shard is being served
-	Keys            int64                 `json:"keys"`      // total over all databases; may be Unknown
-	LostAt          int64                 `json:"lost_at"`   // time of the shard's most recent data loss
-	LostKeys        int64                 `json:"lost_keys"` // approximate number of keys lost then
-	To              topology.MemberNumber `json:"to"`        // destination of the current move, or 0
-	UnderReplicated bool                  `json:"bare"`      // the primary's replicas do not hold this shard yet
+	Up              bool                  `json:"up"`               // the shard is being served
+	Keys            int64                 `json:"keys"`             // total over all databases; may be Unknown
+	LostAt          int64                 `json:"lost_at"`          // time of the shard's most recent data loss
+	LostKeys        int64                 `json:"lost_keys"`        // approximate number of keys lost then
+	To              topology.MemberNumber `json:"to"`               // destination of the current move, or 0
+	UnderReplicated bool                  `json:"under_replicated"` // the primary's replicas do not hold this shard yet
 }
 
 // MoveStatus describes the progress of a shard move. Its totals grow while clients write to the shard.
@@ -240,8 +240,8 @@ type MoveStatus struct {
 	Shard int                   `json:"shard"`
 	From  topology.MemberNumber `json:"from"`
 	To    topology.MemberNumber `json:"to"`
-	// "evacuate", "even", "load" (data), "busy" (commands), or "" for a manual move.
-	Reason    string `json:"why"`
+	// "evacuate", "shard_count", "data_size", "command_load", or "" for a manual move.
+	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
 	Started   int64  `json:"started"`
 	Bytes     int64  `json:"bytes"`      // bytes sent so far
@@ -255,7 +255,7 @@ type PlannedMove struct {
 	Shard  int                   `json:"shard"`
 	From   topology.MemberNumber `json:"from"`
 	To     topology.MemberNumber `json:"to"`
-	Reason string                `json:"why"` // as in MoveStatus
+	Reason string                `json:"reason"` // as in MoveStatus
 }
 
 // MoveReason returns the reason for a shard's latest move, in the format of MoveStatus.Reason.
@@ -272,7 +272,7 @@ type PeerLink struct {
 	Inbound      bool                  `json:"inbound"` // the peer opened the connection
 	Up           bool                  `json:"up"`
 	Since        int64                 `json:"since"`
-	LastReceived int64                 `json:"heard"` // when data was last received
+	LastReceived int64                 `json:"last_received"` // when data was last received
 	// Unsent is the number of bytes waiting to be sent, and Allocated is the size of the buffers that hold them.
 	Unsent    int `json:"unsent"`
 	Allocated int `json:"allocated"`

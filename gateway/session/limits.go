@@ -289,7 +289,8 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 // those scripts end. It is called a few times per second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
 	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Limits.Load().BusyMillis) {
-		slog.Warn("slow script detected; use "+slow.Kind.KillCommand()+" to stop it", "client", slow.Client, "millis", slow.Millis)
+		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
+			"stop_with", slow.Kind.KillCommand())
 	}
 	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
 		srv.broadcastBusy(busy)

@@ -13,7 +13,7 @@ type seriesJSON struct {
 	Values map[string][]float32 `json:"values"`
 	// Latency holds, for each sample, pairs of a bucket index (see BucketUpperBound) and the number of commands in that
 	// bucket.
-	Latency [][]uint32 `json:"took"`
+	Latency [][]uint32 `json:"latency"`
 }
 
 // MarshalJSON implements json.Marshaler.

@@ -26,8 +26,8 @@ func truncate(text string) string {
 type LogLine struct {
 	At      int64  `json:"at"` // Unix milliseconds
 	Level   string `json:"level"`
-	Message string `json:"say"`
-	Attrs   string `json:"more"` // space-separated name=value pairs
+	Message string `json:"message"`
+	Attrs   string `json:"attrs"` // space-separated name=value pairs
 }
 
 // LogBuffer is a slog.Handler that retains the most recent lines and passes every record on.

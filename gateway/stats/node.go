@@ -6,14 +6,14 @@ type Node struct {
 	At             int64    `json:"at"`      // the node's clock, in Unix milliseconds
 	Started        int64    `json:"started"` // Unix milliseconds
 	Version        string   `json:"version"`
-	ConsolePort    int      `json:"console"` // 0 if the console is disabled
+	ConsolePort    int      `json:"console_port"` // 0 if the console is disabled
 	Processors     int      `json:"processors"`
-	MemoryLimit    int64    `json:"limit"`   // maxmemory or the container's limit, in bytes; 0 if there is none
-	MachineMemory  int64    `json:"machine"` // physical memory of the machine, in bytes
-	BlockedClients int64    `json:"waiting"` // clients waiting in a blocking command
-	Shards         []Shard  `json:"shards"`  // the shards that the node serves
-	History        Series   `json:"past"`
-	HotKeys        []HotKey `json:"hot"` // the keys that account for much of its clients' command time
+	MemoryLimit    int64    `json:"memory_limit"`    // maxmemory or the container's limit, in bytes; 0 if there is none
+	MachineMemory  int64    `json:"machine_memory"`  // physical memory of the machine, in bytes
+	BlockedClients int64    `json:"blocked_clients"` // clients waiting in a blocking command
+	Shards         []Shard  `json:"shards"`          // the shards that the node serves
+	History        Series   `json:"history"`
+	HotKeys        []HotKey `json:"hot_keys"` // the keys that account for much of its clients' command time
 	Vitals         Vitals   `json:"vitals"`
 	Jobs           []Job    `json:"jobs"`
 	Details
@@ -25,17 +25,17 @@ type Vitals struct {
 	Connectivity
 	Import          *Import `json:"import,omitempty"` // nil if no import is in progress
 	MaxClients      int     `json:"max_clients"`
-	MaxOutputBuffer int64   `json:"unsent"`     // the largest client output buffer, in bytes
-	Evicts          bool    `json:"evicts"`     // the node evicts at maxmemory, so being full is normal
-	DiskUsage       float64 `json:"disk"`       // used fraction of the change log's disk, from 0 to 1
-	DiskFull        bool    `json:"disk_full"`  // the disk accepts no more writes
-	TooFewReplicas  bool    `json:"few_copies"` // writes are refused because of min-replicas-to-write
-	SyncMillis      int64   `json:"sync"`       // duration of the last fsync of the change log
+	MaxOutputBuffer int64   `json:"max_output_buffer"` // the largest client output buffer, in bytes
+	Evicts          bool    `json:"evicts"`            // the node evicts at maxmemory, so being full is normal
+	DiskUsage       float64 `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
+	DiskFull        bool    `json:"disk_full"`         // the disk accepts no more writes
+	TooFewReplicas  bool    `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
+	SyncMillis      int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
 	SaveFailed      bool    `json:"save_failed"`
-	Panics          uint64  `json:"panics"`  // recovered panics
-	LargestKey      KeySize `json:"largest"` // from a survey in the last few minutes
-	AlertSilence    string  `json:"silence"` // the alert-silence setting
-	KeyTime         float64 `json:"hot"`     // seconds per second spent in commands on keys; the total for Node.HotKeys
+	Panics          uint64  `json:"panics"`        // recovered panics
+	LargestKey      KeySize `json:"largest_key"`   // from a survey in the last few minutes
+	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
+	KeyTime         float64 `json:"key_time"`      // seconds per second spent in commands on keys; the total for Node.HotKeys
 
 	Memory MemoryVitals `json:"memory"`
 
@@ -63,16 +63,16 @@ type MemoryVitals struct {
 
 // Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
-	CertExpiry int64 `json:"cert_ends"` // Unix milliseconds; 0 if there is no node-to-node certificate
+	CertExpiry int64 `json:"cert_expiry"` // Unix milliseconds; 0 if there is no node-to-node certificate
 	// Unreachable maps the number of each node that is not down but cannot be reached to the milliseconds for which
 	// that has been so.
-	Unreachable map[int]int64 `json:"unreached,omitempty"`
+	Unreachable map[int]int64 `json:"unreachable,omitempty"`
 }
 
 // Job is a long-running operation on a node.
 type Job struct {
-	Name   string `json:"what"` // constant while the job runs
-	Reason string `json:"why"`
+	Name   string `json:"name"` // constant while the job runs
+	Reason string `json:"reason"`
 	Unit   string `json:"unit"` // of Done and Left, such as "keys"
 	Done   int64  `json:"done"` // a lower bound, because the node may not see all progress
 	Left   int64  `json:"left"`
@@ -84,7 +84,7 @@ const RemainingKeys = -1
 // Details holds the parts of a report that are included only on request.
 type Details struct {
 	Commands  []Command `json:"commands,omitempty"`
-	KeySurvey *Survey   `json:"names,omitempty"`
+	KeySurvey *Survey   `json:"key_survey,omitempty"`
 	Log       []LogLine `json:"log,omitempty"`
 }
 
@@ -93,7 +93,7 @@ type Command struct {
 	Name    string   `json:"name"` // such as "config get"
 	Calls   uint64   `json:"calls"`
 	Nanos   uint64   `json:"nanos"`
-	Latency []uint32 `json:"took"` // pairs of bucket and count, as from Histogram.Pairs
+	Latency []uint32 `json:"latency"` // pairs of bucket and count, as from Histogram.Pairs
 }
 
 // Shard holds the statistics of one shard.
@@ -117,9 +117,9 @@ func (c *Command) Add(other *Command) {
 // Import is a node's view of the import in progress.
 type Import struct {
 	Source    string `json:"source"`
-	Following bool   `json:"follows"` // the full sync is complete and the link is up
+	Following bool   `json:"following"` // the full sync is complete and the link is up
 	Problem   string `json:"problem"`
-	Local     bool   `json:"here"` // this node runs the import, so the fields below are valid
+	Local     bool   `json:"local"` // this node runs the import, so the fields below are valid
 	Checking  bool   `json:"checking"`
 	Equal     bool   `json:"equal"` // the last check found no differences
 	FullSync  *Job   `json:"-"`     // nil unless a full sync is in progress

@@ -34,9 +34,9 @@ func (p *Pattern) add(other *Pattern) {
 
 // Survey is the result of a scan of a node's key names and sizes.
 type Survey struct {
-	At       int64       `json:"at"`   // completion time in Unix milliseconds; 0 while incomplete
-	Seen     int64       `json:"seen"` // keys visited by the current scan
-	Total    int64       `json:"of"`   // approximate number of keys
+	At       int64       `json:"at"`    // completion time in Unix milliseconds; 0 while incomplete
+	Seen     int64       `json:"seen"`  // keys visited by the current scan
+	Total    int64       `json:"total"` // approximate number of keys
 	Patterns []Pattern   `json:"patterns"`
 	Largest  LargestKeys `json:"largest"`
 }

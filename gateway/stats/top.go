@@ -89,9 +89,9 @@ func (t *Top) Nanos() float64 { return t.total }
 // HotKey is a key that accounts for much command time.
 type HotKey struct {
 	Name     string  `json:"name"`
-	Busy     float64 `json:"busy"`  // seconds of command time per second
-	Calls    float64 `json:"calls"` // calls per second
-	Fraction float64 `json:"part"`  // of the total command time, from 0 to 1
+	Busy     float64 `json:"busy"`     // seconds of command time per second
+	Calls    float64 `json:"calls"`    // calls per second
+	Fraction float64 `json:"fraction"` // of the total command time, from 0 to 1
 }
 
 // List returns the keys in descending order of time. seconds is the length of the period in which they were counted.

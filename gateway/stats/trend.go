@@ -38,9 +38,9 @@ func (u *Baseline) Add(other *Baseline) {
 
 // Trend compares a node's current behavior with its history.
 type Trend struct {
-	Baseline *Baseline `json:"usual"`  // nil until there is enough history
-	P99      float64   `json:"p99"`    // the lowest p99 latency of the last 30 seconds, in milliseconds
-	Growth   float64   `json:"growth"` // sustained memory growth over the last 10 minutes, in bytes per second
+	Baseline *Baseline `json:"baseline"` // nil until there is enough history
+	P99      float64   `json:"p99"`      // the lowest p99 latency of the last 30 seconds, in milliseconds
+	Growth   float64   `json:"growth"`   // sustained memory growth over the last 10 minutes, in bytes per second
 }
 
 // Trend returns the trend at a Unix time.

@@ -28,7 +28,7 @@ const (
 // alert is the JSON payload that is sent to the webhook.
 type alert struct {
 	Cluster string `json:"cluster"`
-	State   string `json:"state"` // "begins" or "ended"
+	State   string `json:"state"` // "firing" or "resolved"
 	At      int64  `json:"at"`    // Unix milliseconds
 	Text    string `json:"text"`  // a one-line summary, which chat services such as Slack and Mattermost display
 	health.Finding
@@ -78,7 +78,7 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 		}
 		if f.Level == health.Critical || now.Sub(a.since[f.Name]) >= alertDelay {
 			a.firing[f.Name] = f
-			changes = append(changes, alert{State: "begins", At: now.UnixMilli(), Finding: f})
+			changes = append(changes, alert{State: "firing", At: now.UnixMilli(), Finding: f})
 		}
 	}
 	for name := range a.since {
@@ -88,7 +88,7 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 		delete(a.since, name)
 		if f, firing := a.firing[name]; firing {
 			delete(a.firing, name)
-			changes = append(changes, alert{State: "ended", At: now.UnixMilli(), Finding: f})
+			changes = append(changes, alert{State: "resolved", At: now.UnixMilli(), Finding: f})
 		}
 	}
 	return changes
@@ -97,15 +97,16 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 // notifyAlerts logs the state changes and posts them to the webhook, if one is configured.
 func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
 	for _, n := range changes {
-		if n.Cluster = cluster; n.State == "ended" {
+		if n.Cluster = cluster; n.State == "resolved" {
 			n.Text = cluster + ": resolved: " + n.Summary
-			log.Warn("alert resolved: "+n.Summary, "alert", n.Name)
+			log.Warn("alert resolved", "alert", n.Name, "summary", n.Summary)
 		} else {
 			n.Text = cluster + ": " + n.Summary + " " + n.Detail
 			if n.Command != "" {
 				n.Text += " " + n.ActionLabel + ": `" + n.Command + "`"
 			}
-			log.Warn(n.Summary, "alert", n.Name, "why", n.Detail, "cure", n.Command)
+			log.Warn("alert firing", "alert", n.Name, "severity", n.Level, "summary", n.Summary, "detail", n.Detail,
+				"action", n.Command)
 		}
 		if webhook != "" {
 			go postWebhook(webhook, n, log)

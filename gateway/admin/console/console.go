@@ -136,11 +136,11 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("POST /login", c.handleLogin)
 	mux.Handle("GET /live", c.guard.requireViewer(c.handleLive))
 	mux.Handle("GET /view", c.guard.requireViewer(c.handleView))
-	mux.Handle("GET /past", c.guard.requireViewer(c.handleHistory))
+	mux.Handle("GET /history", c.guard.requireViewer(c.handleHistory))
 	mux.Handle("GET /commands", c.guard.requireViewer(c.handleCommands))
 	mux.Handle("GET /log", c.guard.requireFullAccess(c.handleLog))
-	mux.Handle("GET /names", c.guard.requireViewer(c.handleKeyPatterns))
-	mux.Handle("GET /hot", c.guard.requireViewer(c.handleHotKeys))
+	mux.Handle("GET /key-patterns", c.guard.requireViewer(c.handleKeyPatterns))
+	mux.Handle("GET /hot-keys", c.guard.requireViewer(c.handleHotKeys))
 	mux.Handle("GET /settings", c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
 	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
 	mux.Handle("GET /", staticHandler())
@@ -265,7 +265,7 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var all stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true
-	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "NAMES") {
+	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "PATTERNS") {
 		if n.KeySurvey == nil {
 			continue
 		}

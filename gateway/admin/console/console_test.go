@@ -96,20 +96,20 @@ func TestAlerts(t *testing.T) {
 		got <- a
 	}))
 	defer hook.Close()
-	slow, down := health.Finding{Name: "slow", Level: health.Warn, Summary: "Slow."}, health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
+	slow, down := health.Finding{Name: "high_latency", Level: health.Warn, Summary: "Slow."}, health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
 	var a alertState
 	now := time.Now()
 	for i, step := range []struct {
 		found []health.Finding
 		want  string
 	}{
-		{[]health.Finding{{Name: "well", Level: health.OK}}, ""},
+		{[]health.Finding{{Name: "healthy", Level: health.OK}}, ""},
 		{[]health.Finding{slow}, ""},
-		{[]health.Finding{down, slow}, "begins down"},
-		{[]health.Finding{down, slow}, "begins slow"},
-		{[]health.Finding{slow}, "ended down"},
+		{[]health.Finding{down, slow}, "firing down"},
+		{[]health.Finding{down, slow}, "firing high_latency"},
+		{[]health.Finding{slow}, "resolved down"},
 		{[]health.Finding{slow}, ""},
-		{nil, "ended slow"},
+		{nil, "resolved high_latency"},
 	} {
 		changes := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)
 		notifyAlerts(changes, "shop", hook.URL, slog.New(slog.DiscardHandler))

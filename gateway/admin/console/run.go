@@ -24,9 +24,9 @@ const (
 
 // runRequest is a command sent from the console. It runs as an ordinary client command, with the user's permissions.
 type runRequest struct {
-	Line  string   `json:"line"`  // the command line as typed
-	Words []string `json:"words"` // alternatively, the parsed arguments
-	DB    int      `json:"db"`
+	Line string   `json:"line"` // the command line as typed
+	Args []string `json:"args"` // alternatively, the parsed arguments
+	DB   int      `json:"db"`
 	// Unlocked is set if the user has enabled write access in the console.
 	Unlocked bool `json:"unlocked"`
 
@@ -70,9 +70,9 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 func failed(text string) runResult { return runResult{Text: text, Failed: true} }
 
 func (c *Console) execute(o *runRequest) runResult {
-	args := make([][]byte, len(o.Words))
-	for i, word := range o.Words {
-		args[i] = []byte(word)
+	args := make([][]byte, len(o.Args))
+	for i, arg := range o.Args {
+		args[i] = []byte(arg)
 	}
 	if len(args) == 0 {
 		limits := resp.DefaultLimits()

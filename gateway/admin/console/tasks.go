@@ -65,7 +65,7 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 	}
 	for _, m := range st.Planned {
 		// Skip planned load-balancing moves, which happen only if the imbalance persists.
-		if (m.Reason == "evacuate" || m.Reason == "even") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
+		if (m.Reason == "evacuate" || m.Reason == "shard_count") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}

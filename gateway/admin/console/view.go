@@ -16,22 +16,22 @@ import (
 
 // view is the cluster state that the console displays. A new one is sent every second.
 type view struct {
-	At         int64            `json:"at"`       // Unix milliseconds on the serving node
-	Self       string           `json:"self"`     // name of the serving node
-	Cluster    string           `json:"cluster"`  // may be empty
-	Findings   []health.Finding `json:"findings"` // most severe first; never empty
-	StopAdvice [2]string        `json:"stop"`     // whether it is safe to stop a node, and why
+	At         int64            `json:"at"`          // Unix milliseconds on the serving node
+	Self       string           `json:"self"`        // name of the serving node
+	Cluster    string           `json:"cluster"`     // may be empty
+	Findings   []health.Finding `json:"findings"`    // most severe first; never empty
+	StopAdvice [2]string        `json:"stop_advice"` // whether it is safe to stop a node, and why
 	Nodes      []nodeView       `json:"nodes"`
-	Shards     []shardView      `json:"shards"` // indexed by shard number
-	Second     secondStats      `json:"second"` // summed across all nodes
-	Tasks      []task           `json:"work"`
-	Events     []health.Event   `json:"events"` // newest first
-	Hot        []stats.HotKey   `json:"hot"`    // the most time-consuming keys
+	Shards     []shardView      `json:"shards"`      // indexed by shard number
+	Second     secondStats      `json:"last_second"` // summed across all nodes
+	Tasks      []task           `json:"tasks"`
+	Events     []health.Event   `json:"events"`   // newest first
+	Hot        []stats.HotKey   `json:"hot_keys"` // the most time-consuming keys
 	// The moves that a rebalance would make, with readable reasons.
 	Planned           []session.PlannedMove `json:"planned"`
-	Baseline          *stats.Baseline       `json:"usual"` // nil until every node has a baseline
-	ReplicationFactor int                   `json:"copies"`
-	Limit             int64                 `json:"limit"` // total memory limit of all nodes, in bytes
+	Baseline          *stats.Baseline       `json:"baseline"` // nil until every node has a baseline
+	ReplicationFactor int                   `json:"replication_factor"`
+	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
 	Commands          shellCommands         `json:"commands"`
 }
 
@@ -58,14 +58,14 @@ type nodeView struct {
 	Zone     string                  `json:"zone"`
 	State    string                  `json:"state"`
 	Since    int64                   `json:"since"`
-	Address  string                  `json:"address"` // client address
-	Console  string                  `json:"console"` // URL of its console, or "" if it has none
-	IsLeader bool                    `json:"leads"`   // of the catalog
-	IsVoter  bool                    `json:"votes"`
+	Address  string                  `json:"address"`   // client address
+	Console  string                  `json:"console"`   // URL of its console, or "" if it has none
+	IsLeader bool                    `json:"is_leader"` // of the catalog
+	IsVoter  bool                    `json:"is_voter"`
 	Witness  bool                    `json:"witness"`
 	Shards   int                     `json:"shards"`
-	InSync   []topology.MemberNumber `json:"copied_by"`
-	Syncing  []topology.MemberNumber `json:"filled_at"`
+	InSync   []topology.MemberNumber `json:"in_sync"`
+	Syncing  []topology.MemberNumber `json:"syncing"`
 	nodeReport
 }
 
@@ -75,18 +75,18 @@ type nodeReport struct {
 	Version    string      `json:"version"`
 	Started    int64       `json:"started"`
 	Processors int         `json:"processors"`
-	Limit      int64       `json:"limit"` // memory limit in bytes
-	Second     secondStats `json:"second"`
+	Limit      int64       `json:"memory_limit"` // memory limit in bytes
+	Second     secondStats `json:"last_second"`
 }
 
 // shardView describes one shard. Its replicas are those of its primary.
 type shardView struct {
-	Primary topology.MemberNumber `json:"owner"`
+	Primary topology.MemberNumber `json:"primary"`
 	Up      bool                  `json:"up"`
 	To      topology.MemberNumber `json:"to,omitempty"` // destination of a move in progress
 	Keys    int64                 `json:"keys"`
 	Bytes   int64                 `json:"bytes"`
-	Rate    int64                 `json:"work"` // commands per second
+	Rate    int64                 `json:"rate"` // commands per second
 }
 
 // secondStats holds one second of the metrics in stats.Values. Durations are in milliseconds.
@@ -102,16 +102,16 @@ type secondStats struct {
 	P50      float64  `json:"p50"`
 	P99      float64  `json:"p99"`
 	Max      float64  `json:"max"`
-	Latency  []uint32 `json:"took"` // pairs of bucket and count, as from stats.Histogram.Pairs
+	Latency  []uint32 `json:"latency"` // pairs of bucket and count, as from stats.Histogram.Pairs
 }
 
 // task describes a long-running operation in progress.
 type task struct {
-	Name        string  `json:"what"`
-	Reason      string  `json:"why"`
-	Fraction    float64 `json:"part"` // from 0 to 1
-	Progress    string  `json:"says"` // human-readable progress
-	SecondsLeft float64 `json:"left"` // -1 if unknown
+	Name        string  `json:"name"`
+	Reason      string  `json:"reason"`
+	Fraction    float64 `json:"fraction"`     // from 0 to 1
+	Progress    string  `json:"progress"`     // human-readable progress
+	SecondsLeft float64 `json:"seconds_left"` // -1 if unknown
 }
 
 func newSecondStats(m *stats.Sample) secondStats {

@@ -93,7 +93,7 @@ func (w *watcher) run(ctx context.Context) {
 func (w *watcher) publishEvents(before, d *topology.Topology) {
 	for _, e := range w.journal.Observe(d, time.Now().UnixMilli()) {
 		if e.IsLoadBalancing() && d.Leader == d.Self {
-			w.cfg.Log.Warn(e.Message)
+			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.srv.Importer.TakeEvents() {

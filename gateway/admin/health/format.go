@@ -130,11 +130,11 @@ func FormatCount(n int64) string {
 
 // moveReasons maps the reason codes of session.MoveStatus to descriptions.
 var moveReasons = map[string]string{
-	"evacuate": "a node is leaving",
-	"rest":     "a node is restarting",
-	"even":     "evening out the number of shards per node",
-	"load":     "evening out data size",
-	"busy":     "evening out command load",
+	"evacuate":     "a node is leaving",
+	"restart":      "a node is restarting",
+	"shard_count":  "evening out the number of shards per node",
+	"data_size":    "evening out data size",
+	"command_load": "evening out command load",
 }
 
 // MoveReason describes why a shard moves, as a sentence fragment. why is a reason code from session.MoveStatus.

@@ -19,10 +19,10 @@ type Level string
 // The levels. See severityRank for their order.
 const (
 	OK       Level = "ok"
-	Unused   Level = "open"     // healthy, and still empty
+	Unused   Level = "unused"   // healthy, and still empty
 	Silenced Level = "silenced" // a warning that an operator has silenced
 	Warn     Level = "warn"     // all clients are served, but redundancy is reduced or action is needed
-	Critical Level = "bad"      // some clients are not being served, or data was lost
+	Critical Level = "critical" // some clients are not being served, or data was lost
 )
 
 var severityRank = map[Level]int{Silenced: -1, OK: 0, Unused: 0, Warn: 1, Critical: 2}
@@ -31,10 +31,10 @@ var severityRank = map[Level]int{Silenced: -1, OK: 0, Unused: 0, Warn: 1, Critic
 type Finding struct {
 	Name        string `json:"name"` // a stable identifier, independent of the wording
 	Level       Level  `json:"level"`
-	Summary     string `json:"say"`            // one sentence
-	Detail      string `json:"why"`            // the impact, and what happens next
-	Action      string `json:"cure"`           // a Redis command that helps, or "" if none is needed
-	ActionLabel string `json:"does,omitempty"` // the button label for Action
+	Summary     string `json:"summary"`                // one sentence
+	Detail      string `json:"detail"`                 // the impact, and what happens next
+	Action      string `json:"action"`                 // a Redis command that helps, or "" if none is needed
+	ActionLabel string `json:"action_label,omitempty"` // the button label for Action
 	// Command is Action as a shell command, with the options to connect to the cluster. Evaluate sets it.
 	Command string `json:"command,omitempty"`
 	Key     string `json:"key,omitempty"` // the key named in Detail or Action, so that it can be redacted
@@ -65,7 +65,7 @@ func Evaluate(c *Cluster) []Finding {
 	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
 		first := healthyFinding(c)
 		if len(all) > 0 {
-			first = Finding{Name: "well", Level: OK, Summary: "All data is available. There are no new alerts.", Detail: countIs(len(all), "alert") + " silenced."}
+			first = Finding{Name: "healthy", Level: OK, Summary: "All data is available. There are no new alerts.", Detail: countIs(len(all), "alert") + " silenced."}
 		}
 		all = append(all, first)
 	}
@@ -160,7 +160,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	if down == 0 || !st.Quorum {
 		return nil
 	}
-	f := &Finding{Name: "shards_unserved", Level: Critical, Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
+	f := &Finding{Name: "shards_unavailable", Level: Critical, Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
 	var why []string
 	for _, n := range unresponsiveNodes(st) {
 		if n.Shards == 0 || c.partitionedFrom(n.Number) {
@@ -194,7 +194,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 
 // checkDownNodes reports unresponsive nodes that no longer have any shards.
 func checkDownNodes(c *Cluster) *Finding {
-	f := &Finding{Name: "node_gone", Level: Warn}
+	f := &Finding{Name: "node_down", Level: Warn}
 	var summary, why []string
 	for _, n := range unresponsiveNodes(c.Status) {
 		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
@@ -222,7 +222,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	var f *Finding
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Restarting && n.Shards == 0 && st.Quorum {
-			f = f.merge(warning("node_rests", DisplayName(n)+" was stopped and is expected to restart.",
+			f = f.merge(warning("node_restarting", DisplayName(n)+" was stopped and is expected to restart.",
 				"Other nodes are serving its keys. Restart it. Re-replication starts only after replace-after seconds."))
 		}
 	}
@@ -268,7 +268,7 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		return nil
 	}
 	f := &Finding{
-		Name: "held_once", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(short, "shard")),
+		Name: "under_replicated", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(short, "shard")),
 		Detail: "If their primary failed now, its latest writes would be lost. Re-replication is automatic; do not stop any node until it finishes. A replica is created only on a node where it fits within maxmemory, so if this persists, raise maxmemory or add a node.",
 	}
 	if len(c.partitions()) > 0 {
@@ -284,7 +284,7 @@ func checkShardCount(c *Cluster) *Finding {
 		return nil
 	}
 	return &Finding{
-		Name: "few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.", nodes-shards, nodes),
+		Name: "too_few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.", nodes-shards, nodes),
 		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
 	}
 }
@@ -293,12 +293,12 @@ func checkShardCount(c *Cluster) *Finding {
 func healthyFinding(c *Cluster) Finding {
 	st := c.Status
 	shards, nodes := countIs(len(st.Shards), "shard"), dataNodeCount(st)
-	f := Finding{Name: "well", Level: OK, Summary: "The cluster is healthy. No action is needed."}
+	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
 	switch {
 	case drainedNodeMessage(st) != "":
 		f.Detail = drainedNodeMessage(st) + " " + shards + " served by the other nodes."
 	case nodes < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
-		return Finding{Name: "fresh", Level: Unused, Summary: "The cluster is ready and empty.",
+		return Finding{Name: "empty", Level: Unused, Summary: "The cluster is ready and empty.",
 			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable replication."}
 	case nodes < 2:
 		f.Detail = shards + " served by a single node. Start a second node to enable replication."

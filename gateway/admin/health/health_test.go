@@ -42,7 +42,7 @@ func TestEvaluate(t *testing.T) {
 		says   []string // substrings of the first finding's summary and detail
 		cure   string
 	}{
-		"well":                   {2, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
+		"healthy":                {2, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
 		"one voter":              {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{2} }, OK, []string{"Losing b would lose quorum"}, ""},
 		"just bootstrapped":      {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1, 2} }, OK, []string{"until more nodes become voters"}, ""},
 		"second replica syncing": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []topology.MemberNumber{3} }, OK, []string{"still syncing"}, ""},
@@ -109,7 +109,7 @@ func TestGracefulRestart(t *testing.T) {
 			}
 		}
 		all := Evaluate(&Cluster{Status: st})
-		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Detail, "3 shards are under-replicated") {
+		if len(all) != 1 || all[0].Name != "node_restarting" || !strings.Contains(all[0].Detail, "3 shards are under-replicated") {
 			t.Errorf("%s: %+v", state, all)
 		}
 	}

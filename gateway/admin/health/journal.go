@@ -13,14 +13,16 @@ import (
 // Event is something that happened in the cluster.
 type Event struct {
 	At      int64  `json:"at"`              // Unix milliseconds
-	Message string `json:"say"`             // a sentence without the final period
-	Label   string `json:"short,omitempty"` // text for a chart marker, or "" for no marker
+	Message string `json:"message"`         // a sentence without the final period
+	Label   string `json:"label,omitempty"` // text for a chart marker, or "" for no marker
 	move    shardMove
 }
 
 // IsLoadBalancing reports whether the event is an automatic move to even out data size or load, as opposed to one
 // caused by a membership change or an operator.
-func (e *Event) IsLoadBalancing() bool { return e.move.reason == "load" || e.move.reason == "busy" }
+func (e *Event) IsLoadBalancing() bool {
+	return e.move.reason == "data_size" || e.move.reason == "command_load"
+}
 
 // Limits of a Journal.
 const (
@@ -132,7 +134,7 @@ func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 		}
 		why := session.MoveReason(is)
 		if is.PreferredPrimary != 0 || was.PreferredPrimary != 0 {
-			why = "rest"
+			why = "restart"
 		}
 		at := slices.IndexFunc(moves, func(w shardMove) bool { return w.from == was.Primary && w.to == is.Primary && w.reason == why })
 		if at < 0 {

@@ -66,14 +66,14 @@ func checkStalledTasks(c *Cluster) *Finding {
 	if c.Stalled == "" {
 		return nil
 	}
-	return warning("stalled", "A background task has made no progress for a minute.",
+	return warning("task_stalled", "A background task has made no progress for a minute.",
 		c.Stalled+". It resumes automatically when it can. The log shows what it is waiting for; a common cause is a node that is out of memory.")
 }
 
 func checkVersions(c *Cluster) *Finding {
 	for i := range c.Nodes {
 		if c.Nodes[i].Version != c.Nodes[0].Version {
-			return warning("versions", "The nodes are running different versions.",
+			return warning("mixed_versions", "The nodes are running different versions.",
 				"This is expected during a rolling upgrade. Finish the upgrade so that all nodes run the same version.")
 		}
 	}

@@ -57,7 +57,7 @@ func checkLatency(p *nodeStats) *Finding {
 	if v.Baseline == nil || v.Baseline.P99[1] == 0 || v.P99 < max(minSlowMillis, slowFactor*v.Baseline.P99[1]) {
 		return nil
 	}
-	return warning("slow", p.name+" is slower than usual.",
+	return warning("high_latency", p.name+" is slower than usual.",
 		fmt.Sprintf("Its p99 latency has been at least %.1f ms for 30 s. The usual value is at most %.2f ms.", v.P99, v.Baseline.P99[1])).
 		withAction("Show slow commands", "SLOWLOG GET")
 }
@@ -76,7 +76,7 @@ func checkOutputBuffers(p *nodeStats) *Finding {
 	if p.Vitals.MaxOutputBuffer < maxOutputBuffer {
 		return nil
 	}
-	return warning("unread", fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
+	return warning("output_buffer", fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
 		"The output buffer uses the node's memory. Find the client with the largest omem, and make it read faster or disconnect it.").withAction("Show clients", "CLIENT LIST")
 }
 
@@ -92,7 +92,7 @@ func checkMinReplicas(p *nodeStats) *Finding {
 	if !p.Vitals.TooFewReplicas {
 		return nil
 	}
-	return &Finding{Name: "few_copies", Level: Critical, Summary: "Writes are refused, because some shards have fewer in-sync replicas than min-replicas-to-write.",
+	return &Finding{Name: "too_few_replicas", Level: Critical, Summary: "Writes are refused, because some shards have fewer in-sync replicas than min-replicas-to-write.",
 		Detail: "Reads still work. That setting does not count the primary, so it must be less than both replication-factor and the number of nodes that are up."}
 }
 
@@ -162,5 +162,5 @@ func checkPanics(p *nodeStats) *Finding {
 	if p.Vitals.Panics == 0 {
 		return nil
 	}
-	return warning("defect", p.name+" recovered from a panic and is still running.", "A command failed because of a bug in Troupe. Please report it and include the node's log.")
+	return warning("panic", p.name+" recovered from a panic and is still running.", "A command failed because of a bug in Troupe. Please report it and include the node's log.")
 }

@@ -63,7 +63,7 @@ func checkPartitions(c *Cluster) *Finding {
 		summary = "Network partition between nodes that are up: " + strings.Join(pairs, "; ") + "."
 	}
 	return &Finding{
-		Name: "way_cut", Level: Critical, Summary: summary,
+		Name: "network_partition", Level: Critical, Summary: summary,
 		Detail: "Clients of one node get CLUSTERDOWN for keys on the other, and all clients get it for keys in a transaction that was in progress between them. Their replicas of each other are rebuilt on other nodes, and there is no failover. Check the routes and firewalls. The cluster recovers automatically once the network does.",
 	}
 }

@@ -18,14 +18,14 @@ func TestPartitions(t *testing.T) {
 		change      func(*session.ClusterStatus)
 		first, says string
 	}{
-		"both report it":                    {ways{1: {2: 9000}, 2: {1: 8000}}, nothing, "way_cut", "a and b have been unable to reach each other for 9 s, although both are up."},
-		"one reports it":                    {ways{3: {1: 200_000}}, nothing, "way_cut", "c has been unable to reach a for 3 min"},
-		"two partitions":                    {ways{1: {2: 9000, 3: 6000}}, nothing, "way_cut", "a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
-		"unreachable from the queried node": {ways{1: {2: 9000}}, failSecondNode, "way_cut", "a has been unable to reach b"},
-		"replica missing":                   {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, "way_cut", "cannot sync a replica"},
-		"too brief":                         {ways{1: {2: 1000}}, nothing, "well", ""},
-		"node may have failed":              {ways{1: {2: 1000}}, failSecondNode, "shards_unserved", ""},
-		"node is down":                      {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].State = topology.Down.String() }, "shards_unserved", ""},
+		"both report it":                    {ways{1: {2: 9000}, 2: {1: 8000}}, nothing, "network_partition", "a and b have been unable to reach each other for 9 s, although both are up."},
+		"one reports it":                    {ways{3: {1: 200_000}}, nothing, "network_partition", "c has been unable to reach a for 3 min"},
+		"two partitions":                    {ways{1: {2: 9000, 3: 6000}}, nothing, "network_partition", "a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
+		"unreachable from the queried node": {ways{1: {2: 9000}}, failSecondNode, "network_partition", "a has been unable to reach b"},
+		"replica missing":                   {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, "network_partition", "cannot sync a replica"},
+		"too brief":                         {ways{1: {2: 1000}}, nothing, "healthy", ""},
+		"node may have failed":              {ways{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
+		"node is down":                      {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].State = topology.Down.String() }, "shards_unavailable", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &Cluster{Status: threeNodes(2), Now: 100_000}
@@ -36,7 +36,7 @@ func TestPartitions(t *testing.T) {
 			}
 			all := Evaluate(cluster)
 			text := fmt.Sprint(all)
-			if all[0].Name != c.first || !strings.Contains(text, c.says) || strings.Contains(text, "way_cut") != (c.first == "way_cut") {
+			if all[0].Name != c.first || !strings.Contains(text, c.says) || strings.Contains(text, "network_partition") != (c.first == "network_partition") {
 				t.Error(text)
 			}
 		})

@@ -33,7 +33,7 @@ var TroupeStatsSpec = command.Spec{
 		{Name: "since", Type: command.ArgUnixTime},
 		{Name: "commands", Type: command.ArgPureToken, Token: "COMMANDS", Optional: true},
 		{Name: "log", Type: command.ArgPureToken, Token: "LOG", Optional: true},
-		{Name: "names", Type: command.ArgPureToken, Token: "NAMES", Optional: true},
+		{Name: "patterns", Type: command.ArgPureToken, Token: "PATTERNS", Optional: true},
 		{Name: "until", Type: command.ArgUnixTime, Token: "UNTIL", Optional: true},
 	},
 }
@@ -41,7 +41,7 @@ var TroupeStatsSpec = command.Spec{
 // troupeStats implements TROUPE STATS by querying all nodes. Nodes that do not respond are omitted from the reply.
 func troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
-		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
+		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
@@ -87,7 +87,7 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 			w.commands = true
 		case arg == "log":
 			w.log = true
-		case arg == "names":
+		case arg == "patterns":
 			w.names = true
 		case arg == "until" && i+1 < len(args):
 			i++

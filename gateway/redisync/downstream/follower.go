@@ -96,7 +96,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 	if st := r.stream; st != nil {
 		mayResume := err == nil && r.acks
 		if err == nil {
-			r.x.log.Info("downstream server online", "replica", r.session.Conn.Remote, "resumed", resumes)
+			r.x.log.Info("downstream server online", "downstream", r.session.Conn.Remote, "resumed", resumes)
 			err = r.follow(offset)
 		}
 		if st.detach(r); !mayResume {
@@ -104,7 +104,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 		}
 	}
 	if err != nil && !errors.Is(err, errDisconnected) && r.x.ctx.Err() == nil {
-		r.x.log.Warn("downstream link closed; the server will resync", "replica", r.session.Conn.Remote, "why", err)
+		r.x.log.Warn("downstream link closed; the server will resync", "downstream", r.session.Conn.Remote, "error", err)
 	}
 	r.cancel(err)
 	r.session.Kill()

@@ -79,7 +79,7 @@ func (j *job) run() {
 		return
 	}
 	if j.ctx.Err() == nil {
-		j.Log.Error("import failed", "source", j.master.Address(), "why", err)
+		j.Log.Error("import failed", "source", j.master.Address(), "error", err)
 	}
 	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
 }
@@ -117,7 +117,7 @@ func (j *job) publishLinkDown() {
 func (j *job) recordInterruption(err error) {
 	j.updateStatus(func(s *Status) {
 		if s.Problem != err.Error() {
-			j.Log.Warn("import interrupted", "source", s.Source.Address, "why", err)
+			j.Log.Warn("import interrupted", "source", s.Source.Address, "error", err)
 		}
 		s.Phase, s.Problem, s.Verified = Connecting, err.Error(), 0
 	})

@@ -26,7 +26,7 @@ type Status struct {
 	Problem  string `json:"problem,omitempty"` // why the import failed or is reconnecting
 	Keys     int64  `json:"keys"`              // keys loaded from snapshots so far
 	Applied  int64  `json:"applied"`           // commands applied after the snapshots
-	LagBytes int64  `json:"behind"`            // replication lag, measured within the last second
+	LagBytes int64  `json:"lag_bytes"`         // replication lag, measured within the last second
 	Syncs    int    `json:"syncs"`             // number of full syncs
 	Resumes  int    `json:"resumes"`           // number of partial resyncs
 	Check    *Check `json:"check,omitempty"`   // the most recent check
@@ -51,8 +51,8 @@ type Source struct {
 	Version             string   `json:"version"`
 	Masters             []string `json:"masters"`
 	Keys                int64    `json:"keys"`
-	Memory              int64    `json:"memory"`  // bytes
-	UnsupportedCommands []string `json:"lacking"` // used by the source's clients but not supported by Troupe
+	Memory              int64    `json:"memory"`               // bytes
+	UnsupportedCommands []string `json:"unsupported_commands"` // used by the source's clients but not supported by Troupe
 }
 
 // Check is the result of comparing the source with the cluster.
@@ -60,7 +60,7 @@ type Check struct {
 	Done        bool     `json:"done"`
 	Problem     string   `json:"problem,omitempty"` // why the check could not finish
 	Keys        int64    `json:"keys"`              // source keys compared
-	Differences int64    `json:"differ"`            // differing keys; the function libraries count as one
+	Differences int64    `json:"differences"`       // differing keys; the function libraries count as one
 	Slots       int      `json:"slots"`             // slots with differing keys
 	Partial     bool     `json:"partial,omitempty"` // the check stopped early, because too many keys differ
 	Examples    []string `json:"examples,omitempty"`

@@ -27,7 +27,7 @@ const (
 type Entry struct {
 	File    string    `json:"file"`
 	Cluster string    `json:"cluster"`
-	Started time.Time `json:"began"` // the backup includes every write acknowledged before this time
+	Started time.Time `json:"started"` // the backup includes every write acknowledged before this time
 	Keys    int64     `json:"keys"`
 	Bytes   int64     `json:"bytes"`
 	SHA256  string    `json:"sha256"`
