@@ -82,7 +82,7 @@ func (p *tab) click(selector, text string) {
 // typeCommand enters a command in the console's command line.
 func (p *tab) typeCommand(command string) {
 	p.t.Helper()
-	p.do(chromedp.Focus("#cmd"), chromedp.KeyEvent(command+"\r"))
+	p.do(chromedp.Focus("#command"), chromedp.KeyEvent(command+"\r"))
 }
 
 // open navigates to a screen.
@@ -104,11 +104,11 @@ func (p *tab) awaitPromise(promise string) string {
 // drag selects a time range by dragging the mouse across the heat map.
 func (p *tab) drag(from, to time.Time) {
 	p.t.Helper()
-	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ past }) => {
-		while (!window.heat || past.value.from + past.value.took.length <= %[2]d) await new Promise(f => setTimeout(f, 50))
+	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ history }) => {
+		while (!window.heatmap || history.value.from + history.value.latency.length <= %[2]d) await new Promise(f => setTimeout(f, 50))
 		await new Promise(f => setTimeout(f))
-		const p = past.value, r = heat.getBoundingClientRect(), axis = 56
-		const mouse = (type, at) => heat.dispatchEvent(new PointerEvent(type, { pointerId: 1, buttons: 1, clientX: r.left + axis + (at - p.from) / p.took.length * (r.width - axis) }))
+		const p = history.value, r = heatmap.getBoundingClientRect(), axis = 56
+		const mouse = (type, at) => heatmap.dispatchEvent(new PointerEvent(type, { pointerId: 1, buttons: 1, clientX: r.left + axis + (at - p.from) / p.latency.length * (r.width - axis) }))
 		mouse("pointerdown", %[1]d); mouse("pointermove", %[2]d); mouse("pointerup", %[2]d)
 		return ""
 	})`, from.Unix(), to.Unix()))

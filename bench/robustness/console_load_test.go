@@ -91,10 +91,10 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	p.drag(start, ended)
 	p.awaitText("#hot", "user:0")
 	p.click("#slow a", "HGETALL cart:*")
-	p.awaitText(".open", "hash, 100,000 fields")
+	p.awaitText(".key-value", "hash, 100,000 fields")
 
 	p.open("keys/session:*")
-	p.click("#lock", "Read only")
+	p.click("#lock", "Read-only")
 	p.click("#sweep button", "Count them")
 	p.awaitText("#sweep", "This deletes 1,500 keys.")
 	p.click("#sweep button", "Delete them")
@@ -127,8 +127,8 @@ func TestConsoleShowsTasks(t *testing.T) {
 	a, b := c.nodes[0], c.nodes[1]
 	writeKeys(a, "user:", 20_000, 100)
 	p := openTab(t, a.consoleURL()+"#cluster")
-	p.click("#lock", "Read only")
-	p.click(".btn", "Preview a rebalance")
+	p.click("#lock", "Read-only")
+	p.click(".button", "Preview a rebalance")
 	p.awaitText("h2", "No shard has to move.")
 
 	keys, client := keyPerShard(b)[:6], a.client(1)
@@ -139,7 +139,7 @@ func TestConsoleShowsTasks(t *testing.T) {
 	a.mustDo("CONFIG", "SET", "rebalance-min-ops", "100")
 	const reason = "evening out command load"
 	p.awaitText("main", reason)
-	p.click(".btn", "Rebalance now")
+	p.click(".button", "Rebalance now")
 	p.open("log")
 	p.awaitText("main", "moved from n2 to n1: "+reason)
 	c.await("the reason to be logged and HOTKEYS to include the other node's keys", func() string {

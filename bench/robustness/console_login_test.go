@@ -26,7 +26,7 @@ func TestConsoleLogin(t *testing.T) {
 	}
 	for _, screen := range []string{"clients", "log", "settings"} {
 		p.open(screen)
-		p.awaitText("body", "Your user may not see the "+screen)
+		p.awaitText("body", "You do not have permission to view the "+screen)
 	}
 	n.mustDo("ACL", "DELUSER", "one")
 	p.awaitText("#login", "Log in as a user")

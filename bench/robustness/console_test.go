@@ -35,7 +35,7 @@ func TestConsoleReportsFailures(t *testing.T) {
 	a.mustDo("SET", "k", "v")
 	p := openTab(t, a.consoleURL())
 	p.awaitText("h1", "The cluster is healthy. No action is needed.")
-	p.awaitText(".more", "on 3 of 3 nodes. Any one node can fail without data loss.")
+	p.awaitText(".detail", "on 3 of 3 nodes. Any one node can fail without data loss.")
 
 	sentinel := b.client(1).PSubscribe(t.Context(), "+*")
 	defer sentinel.Close()
@@ -44,10 +44,10 @@ func TestConsoleReportsFailures(t *testing.T) {
 	}
 
 	// Record every headline in the page, because on a busy machine the test may miss a brief one.
-	p.eval(`import("/state.js").then(s => s.finding.subscribe(f => document.head.append(Object.assign(document.createElement("said"), {innerText: f.say}))))`)
-	p.awaitText("said", "The cluster is healthy")
+	p.eval(`import("/state.js").then(s => s.headline.subscribe(f => document.head.append(Object.assign(document.createElement("headline"), {innerText: f.summary}))))`)
+	p.awaitText("headline", "The cluster is healthy")
 	victim.kill()
-	t.Logf("the console reported the failure %v after the node was killed", p.awaitText("said", "are unavailable").Round(time.Millisecond))
+	t.Logf("the console reported the failure %v after the node was killed", p.awaitText("headline", "are unavailable").Round(time.Millisecond))
 	if title := p.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
 		t.Error("the page title does not match the headline")
 	}
@@ -70,16 +70,16 @@ func TestConsoleReportsFailures(t *testing.T) {
 	c.awaitBalanced(c.nodes...)
 	p.awaitText("h1", "The cluster is healthy")
 	p.eval(`(window.mark = "still the same page")`)
-	p.awaitText("#via", "Live from "+a.name)
+	p.awaitText("#connection", "Connected to "+a.name)
 	a.kill()
 	start := time.Now()
-	for strings.Contains(p.eval(`document.querySelector("#via").innerText`), "Live from "+a.name) {
+	for strings.Contains(p.eval(`document.querySelector("#connection").innerText`), "Connected to "+a.name) {
 		if time.Since(start) > waitTimeout {
 			t.Fatal("the console did not switch to another node")
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.awaitText("#via", "Live from ")
+	p.awaitText("#connection", "Connected to ")
 	t.Logf("the console switched nodes %v after its own node was killed", time.Since(start).Round(time.Millisecond))
 	if mark := p.eval("window.mark"); mark != "still the same page" {
 		t.Error("the page was reloaded")
@@ -88,7 +88,7 @@ func TestConsoleReportsFailures(t *testing.T) {
 	// The last stats of a paused node stay visible and are marked as stale.
 	p.eval(`(location.hash = "cluster")`)
 	paused := b
-	if strings.Contains(p.eval(`document.querySelector("#via").innerText`), "Live from "+b.name) {
+	if strings.Contains(p.eval(`document.querySelector("#connection").innerText`), "Connected to "+b.name) {
 		paused = victim
 	}
 	// The console's node collects stats only while a browser is connected, so wait until it has some for the node to be
@@ -98,7 +98,7 @@ func TestConsoleReportsFailures(t *testing.T) {
 	p.awaitText("seen", paused.name)
 	paused.signal(syscall.SIGSTOP)
 	defer paused.signal(syscall.SIGCONT)
-	p.awaitText(".nd h3", "figures from then")
+	p.awaitText(".card h3", "; stats are ")
 }
 
 // TestConsoleIsReadOnlyUntilUnlocked checks that the console rejects writes until it is unlocked, and that each button
@@ -108,30 +108,30 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
 	p := openTab(t, a.consoleURL())
-	p.awaitText("#lock", "Read only")
+	p.awaitText("#lock", "Read-only")
 	p.typeCommand("SET k 1")
-	p.awaitText("#log", "Not executed: the console is read-only.")
+	p.awaitText("#output", "Not executed: the console is read-only.")
 	p.eval(`(location.hash = "cluster")`)
-	p.click(".btn", "Drain")
-	p.awaitText("#log", "Not executed")
+	p.click(".button", "Drain")
+	p.awaitText("#output", "Not executed")
 	if got := a.mustDo("DBSIZE"); got != "0" {
 		t.Errorf("DBSIZE is %s, want 0", got)
 	}
 
-	command := p.eval(`[...document.querySelectorAll("[data-c]")].map(e => e.dataset.c).find(c => c.includes("DRAIN ` + b.name + `"))`)
+	command := p.eval(`[...document.querySelectorAll("[data-command]")].map(e => e.dataset.command).find(c => c.includes("DRAIN ` + b.name + `"))`)
 	p.do(chromedp.KeyEvent("\x1b"), chromedp.KeyEvent("u"))
-	p.awaitText("#lock", "May change")
+	p.awaitText("#lock", "Write access")
 	p.typeCommand("SET k 1")
-	p.awaitText("#log", "OK")
+	p.awaitText("#output", "OK")
 	p.typeCommand("FLUSHALL")
-	p.awaitText("#log", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
+	p.awaitText("#output", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
 	if got := a.mustDo("GET", "k"); got != "1" {
 		t.Errorf("k is %q", got)
 	}
 	if got := a.mustDo(strings.Fields(command)...); got != "OK" { // send it as redis-cli would
 		t.Errorf("%s: %s", command, got)
 	}
-	p.awaitText(".nd h3", "its shards over")
+	p.awaitText(".card h3", "drain")
 	p.eval(`(location.hash = "log")`)
 	p.awaitText("main", "command=SET k … from=127.0.0.1:")
 }
@@ -148,16 +148,16 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	p := openTab(t, a.consoleURL())
 	p.awaitText("h1", "The cluster is healthy")
 	p.do(chromedp.KeyEvent("/"))
-	if at := p.eval("document.activeElement.id"); at != "find" {
+	if at := p.eval("document.activeElement.id"); at != "search" {
 		t.Fatalf("/ focused %q, want the search field", at)
 	}
 	p.eval(`(document.activeElement.value = "")`) // a real key press would not have inserted the slash
 	p.do(chromedp.KeyEvent("user:1842\r"))
-	p.awaitText(".open", "hash, 2 fields")
-	p.awaitText(".open dl", "Ada")
-	p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent("s"))
+	p.awaitText(".key-value", "hash, 2 fields")
+	p.awaitText(".key-value dl", "Ada")
+	p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent("p"))
 	p.awaitText("table", "HGETALL user:*")
-	for _, screen := range []struct{ key, shows string }{{"c", "leads the catalog"}, {"i", "console"}, {"w", "Nothing is running."}, {"l", "What all nodes have said."}, {"e", "maxmemory"}, {"n", "Commands"}} {
+	for _, screen := range []struct{ key, shows string }{{"c", "catalog leader"}, {"i", "console"}, {"t", "No tasks are running."}, {"l", "Logs from all nodes."}, {"s", "maxmemory"}, {"o", "Commands"}} {
 		p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent(screen.key))
 		p.awaitText("main", screen.shows)
 	}
@@ -165,7 +165,7 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 
 // TestConsoleScreenshot writes the screenshot for the README, on request:
 //
-//	TROUPE_PICTURE=console.png go test ./bench/robustness -run TestConsoleScreenshot
+//	TROUPE_PICTURE=$PWD/docs/images/console.png go test ./bench/robustness -run TestConsoleScreenshot
 func TestConsoleScreenshot(t *testing.T) {
 	file := os.Getenv("TROUPE_PICTURE")
 	if file == "" {
@@ -206,8 +206,8 @@ func TestConsoleScreenshot(t *testing.T) {
 // of node names shown and the median update time in milliseconds.
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
-	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), copied_by: [(i + 1) % 64 + 1] }))
-	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ owner: i % 64 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), work: 100 * Math.random() }))
+	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), in_sync: [(i + 1) % 64 + 1] }))
+	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ primary: i % 64 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
 	const drawn = () => new Promise(done => requestAnimationFrame(() => setTimeout(done)))
 	view.value = { ...view.value, nodes, shards: shards() }
 	await drawn()
@@ -219,7 +219,7 @@ const manyNodesScript = `(async () => {
 		await Promise.resolve()
 		document.body.offsetHeight
 		times.push(performance.now() - began)
-		names = Math.max(names, document.querySelectorAll('.mini b').length)
+		names = Math.max(names, document.querySelectorAll('.thumbnails b').length)
 		await drawn()
 	}
 	return names + ' ' + times.sort((a, b) => a - b)[10].toFixed(1)
@@ -230,7 +230,7 @@ func TestConsoleManyNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	p := openTab(t, c.nodes[0].consoleURL()+"#cluster")
-	p.awaitText(".nd h3", c.nodes[1].name)
+	p.awaitText(".card h3", c.nodes[1].name)
 	names, millis, _ := strings.Cut(p.awaitPromise(manyNodesScript), " ")
 	if t.Logf("an update of 64 nodes with 1,024 shards takes %s ms", millis); names != "64" {
 		t.Errorf("%s of 64 names are shown", names)

@@ -1,74 +1,174 @@
-// Cluster: where is what, and may this node be switched off?
+// The Cluster screen: where shards and replicas are, and whether it is safe to stop a node.
 import { signal } from '@preact/signals'
 import { html } from './html.js'
-import { view, detail } from './state.js'
-import { Do, Draft } from './cli.js'
-import { ToPreview } from './rebalance.js'
-import { Lead, Bar, squares, level, si, bytes, exact, age, plural } from './parts.js'
+import { view, screenArgument } from './state.js'
+import { CommandButton, PrefillButton } from './command-line.js'
+import { RebalanceLink } from './rebalance.js'
+import { ProgressBar, ScreenHeader, squareGrid } from './components.js'
+import { formatBytes, formatPercent, formatRate, formatSeconds, plural } from './format.js'
+import { sumOf } from './lists.js'
 
-const CELL = 27
-const MANY = 8 // nodes, beyond which each is only a small field
-const chosen = signal(0) // the shard that is pointed at
+const SLOTS = 16384
+const CELL_PIXELS = 27
+const MAX_DETAILED_NODES = 8 // A larger cluster is shown as a grid of thumbnails.
+const STALE_MILLIS = 4000
+const LOAD_THRESHOLDS = [0.6, 1.1, 1.9, 8] // multiples of the mean command rate at which a shard's color changes
 
-const Legend = () => html`<span>Size is memory, colour is load: idle${[0, 1, 2, 3, 4].map(i => html`<span class="lg" style=${{ background: `var(--d${i})` }}></span>`)} busy</span>`
+const selectedShard = signal(0)
 
-/* shardField draws shards: pointing at one chooses it, and rings its copies. */
-function ShardField({ list, kind, most, mean }) {
-  const { shards } = view.value, columns = shards.length > 64 ? 16 : 8
-  const over = e => {
-    const r = e.currentTarget.getBoundingClientRect(), cell = r.width / columns
-    const i = list[Math.floor((e.clientY - r.top) / cell) * columns + Math.floor((e.clientX - r.left) / cell)]
-    if (i !== undefined) chosen.value = i
+export const isResponsive = node => node.state == 'up' || node.state == 'leaving'
+const nodeByNumber = number => view.value.nodes.find(node => node.number == number)
+const cpuFraction = node => node.last_second.cpu / (node.processors || 1)
+
+// shardStyles returns the squareGrid styles for primaries and replicas. They are relative to all of the shards.
+function shardStyles(shards) {
+  const maxBytes = Math.max(...shards.map(shard => shard.bytes)) || 1, meanRate = sumOf(shards, 'rate') / shards.length
+  const size = shard => Math.sqrt(shard.bytes / maxBytes)
+  const load = shard => meanRate ? LOAD_THRESHOLDS.filter(factor => shard.rate >= factor * meanRate).length : 0
+  return {
+    primary: shard => [!shard.up ? 'unavailable' : shard.to ? 'moving' : 'load-' + load(shard), size(shard)],
+    replica: shard => ['replica', size(shard)],
   }
-  return html`<svg class="shards" viewBox=${`0 0 ${CELL * columns} ${CELL * Math.max(1, Math.ceil(list.length / columns))}`} onPointerMove=${over}>${
-    squares(list, columns, CELL, i => [kind(shards[i], mean), Math.sqrt(shards[i].bytes / (most || 1))], list.indexOf(chosen.value))}</svg>`
 }
 
-const served = (s, mean) => !s.up ? 'w' : s.to ? 'v' : 'l' + level(s.work, mean)
+const Legend = () => html`
+  <span>
+    Size shows memory; color shows load: idle
+    ${[0, 1, 2, 3, 4].map(i => html`<span class="swatch" style=${{ background: `var(--load-${i})` }}></span>`)} busy
+  </span>`
 
-function NodeColumn({ n, most, mean }) {
-  const v = view.value, gone = n.state == 'down' || n.state == 'unreachable', old = n.age > 4000, s = n.second
-  const own = v.shards.map((_, i) => i).filter(i => v.shards[i].owner == n.number)
-  const copied = v.nodes.filter(o => o.copied_by.includes(n.number)), filling = v.nodes.filter(o => o.filled_at.includes(n.number))
-  const copies = v.shards.map((_, i) => i).filter(i => copied.some(o => o.number == v.shards[i].owner))
-  const about = gone ? `silent${n.age >= 0 ? ' for ' + age(n.age / 1000) + ', figures from then' : ''}` : old ? `figures are ${age(n.age / 1000)} old` :
-    [n.zone && 'zone ' + n.zone, n.witness && 'a witness: it votes, and keeps no keys', n.leads && 'leads the catalog', n.state == 'leaving' && (own.length ? 'hands its shards over' : 'has handed its shards over')].filter(x => x).join(', ')
-  return html`<div class=${'nd' + (gone || old ? ' off' : '')} id=${'node-' + n.number}><h3>${n.name}<span class=${gone ? 'bt' : 'q'}>${about}</span></h3>
-    <div class="kv"><span class="q">CPU</span><b>${Math.round(100 * s.cpu / (n.processors || 1))} %</b><${Bar} part=${s.cpu / (n.processors || 1)}/>
-    <span class="q">Memory</span><span><b>${bytes(s.memory)}</b> of ${bytes(n.limit)}</span><${Bar} part=${s.memory / (n.limit || 1)}/>
-    <span class="q">Load</span><span><b>${si(s.commands)}</b>/s</span><span class="r">${gone ? html`<${Do} command=${'TROUPE REMOVE ' + n.name}>Forget<//>` :
-      v.nodes.length > 1 && n.state == 'up' && html`<${Do} command=${'TROUPE DRAIN ' + n.name}>Drain<//>`}</span></div>
-    <h4>${plural(own.length, 'shard')} ${gone && own.length ? 'not served' : 'served'}</h4><${ShardField} list=${own} kind=${served} most=${most} mean=${mean}/>
-    ${v.copies > 1 && !gone && !n.witness && html`<h4>${copies.length ? `Copies of ${plural(copies.length, 'shard')}` : 'No copies'}${filling.length ? html`, <b class="wt">${filling.map(o => o.name).join(', ')} being copied</b>` : ''}</h4>
-      <${ShardField} list=${copies} kind=${() => 'h'} most=${most} mean=${mean}/>`}</div>`
+// ShardGrid draws the shards with the given numbers. Hovering over a shard selects it and outlines its replicas.
+function ShardGrid({ numbers, styleOf }) {
+  const { shards } = view.value, columns = shards.length > 64 ? 16 : 8
+  const rows = Math.max(1, Math.ceil(numbers.length / columns))
+  const select = event => {
+    const box = event.currentTarget.getBoundingClientRect(), cell = box.width / columns
+    const row = Math.floor((event.clientY - box.top) / cell), column = Math.floor((event.clientX - box.left) / cell)
+    selectedShard.value = numbers[row * columns + column] ?? selectedShard.value
+  }
+  return html`
+    <svg viewBox=${`0 0 ${CELL_PIXELS * columns} ${CELL_PIXELS * rows}`} onPointerMove=${select}>
+      ${squareGrid(numbers, columns, CELL_PIXELS, i => styleOf(shards[i]), numbers.indexOf(selectedShard.value))}
+    </svg>`
 }
 
-function Chosen() {
-  const { shards, nodes } = view.value, i = chosen.value, s = shards[i], owner = nodes.find(n => n.number == s.owner)
-  const held = owner?.copied_by.map(c => nodes.find(n => n.number == c)?.name).join(', ')
-  const slots = 16384 / shards.length
-  return html`<div class="nd lo"><h3>Shard ${i}<span class="q">slots ${Math.ceil(i * slots)} to ${Math.ceil((i + 1) * slots) - 1}</span></h3>
-    <p>${s.up ? 'Served by ' + owner?.name : 'Not served: ' + (owner?.name || 'its node') + ' does not answer'}${held ? ', copied on ' + held : ', held once'}</p>
-    <p class="q">${exact(s.keys)} keys, ${bytes(s.bytes)}, ${si(s.work)}/s</p>${nodes.length > 1 && s.up && html`<div class="do"><${Draft} command=${`TROUPE MOVE ${i} `}>Move it<//></div>`}</div>`
+function describeNode(node, down, shardCount) {
+  const staleness = `stats are ${formatSeconds(node.age / 1000)} old`
+  if (down) return node.age >= 0 ? `${node.state}; ${staleness}` : node.state
+  if (node.age > STALE_MILLIS) return staleness
+  return [
+    node.zone && 'zone ' + node.zone,
+    node.witness && 'witness (votes, stores no keys)',
+    node.is_leader && 'catalog leader',
+    node.state == 'leaving' && (shardCount ? 'draining' : 'drained'),
+  ].filter(Boolean).join(', ')
 }
 
-function Catalog() {
-  const { nodes } = view.value, voters = nodes.filter(n => n.votes), up = voters.filter(n => n.state == 'up' || n.state == 'leaving')
-  const spare = up.length - Math.floor(voters.length / 2) - 1
-  return html`<div class="nd lo"><h3>Catalog</h3><p>${nodes.find(n => n.leads)?.name || 'Nobody'} leads, ${up.length} of ${voters.length} vote</p>
-    <p class="q">${spare > 0 ? `${spare == 1 ? 'Any one of them' : 'Any ' + spare + ' of them'} may fail` : 'None of them may fail'}</p></div>`
+function NodeCard({ node, styles }) {
+  const { nodes, shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
+  const down = node.state == 'down' || node.state == 'unreachable'
+  const shardsOf = primaries => [...shards.keys()].filter(i => primaries.some(p => p.number == shards[i].primary))
+  const served = shardsOf([node]), replicated = shardsOf(nodes.filter(other => other.in_sync.includes(node.number)))
+  const syncingFrom = nodes.filter(other => other.syncing.includes(node.number)).map(other => other.name).join(', ')
+  return html`
+    <div class=${'card' + (down || node.age > STALE_MILLIS ? ' stale' : '')} id=${'node-' + node.number}>
+      <h3>
+        ${node.name}<span class=${down ? 'text-critical' : 'muted'}>${describeNode(node, down, served.length)}</span>
+      </h3>
+      <div class="node-stats">
+        <span class="muted">CPU</span>
+        <b>${formatPercent(cpuFraction(node))}</b>
+        <${ProgressBar} fraction=${cpuFraction(node)}/>
+        <span class="muted">Memory</span>
+        <span><b>${formatBytes(stats.memory)}</b> of ${formatBytes(node.memory_limit)}</span>
+        <${ProgressBar} fraction=${stats.memory / (node.memory_limit || 1)}/>
+        <span class="muted">Load</span>
+        <span><b>${formatRate(stats.commands)}</b>/s</span>
+        <span class="right">
+          ${down && html`<${CommandButton} command=${'TROUPE REMOVE ' + node.name}>Remove node<//>`}
+          ${nodes.length > 1 && node.state == 'up' && html`
+            <${CommandButton} command=${'TROUPE DRAIN ' + node.name}>Drain<//>`}
+        </span>
+      </div>
+      <h4>Primary for ${plural(served.length, 'shard')}${down && served.length > 0 && ' (unavailable)'}</h4>
+      <${ShardGrid} numbers=${served} styleOf=${styles.primary}/>
+      ${replicationFactor > 1 && !down && !node.witness && html`
+        <h4>
+          ${replicated.length ? `Replica for ${plural(replicated.length, 'shard')}` : 'No replicas'}
+          ${syncingFrom && html`, <b class="text-warn">syncing from ${syncingFrom}</b>`}
+        </h4>
+        <${ShardGrid} numbers=${replicated} styleOf=${styles.replica}/>`}
+    </div>`
+}
+
+function ShardCard() {
+  const { shards, nodes } = view.value, number = selectedShard.value, shard = shards[number]
+  const primary = nodeByNumber(shard.primary), replicas = primary?.in_sync.map(n => nodeByNumber(n)?.name).join(', ')
+  const firstSlot = n => Math.ceil(n * SLOTS / shards.length)
+  return html`
+    <div class="card minor">
+      <h3>Shard ${number}<span class="muted">slots ${firstSlot(number)} to ${firstSlot(number + 1) - 1}</span></h3>
+      <p>
+        ${shard.up ? `Primary: ${primary?.name}` : `Unavailable: ${primary?.name || 'its primary'} is not responding`}
+        ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
+      </p>
+      <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>
+      ${nodes.length > 1 && shard.up && html`
+        <div class="actions"><${PrefillButton} command=${`TROUPE MOVE ${number} `}>Move shard…<//></div>`}
+    </div>`
+}
+
+function CatalogCard() {
+  const { nodes } = view.value, voters = nodes.filter(node => node.is_voter), up = voters.filter(isResponsive).length
+  const spare = up - Math.floor(voters.length / 2) - 1
+  return html`
+    <div class="card minor">
+      <h3>Catalog</h3>
+      <p>Leader: ${nodes.find(node => node.is_leader)?.name || 'none'}. Voters up: ${up} of ${voters.length}.</p>
+      <p class="muted">
+        ${spare > 0 ? `Quorum survives the loss of ${plural(spare, 'voter')}.` : 'No voter can be spared for quorum.'}
+      </p>
+    </div>`
+}
+
+const BalanceCard = ({ moves }) => html`
+  <div class="card minor">
+    <h3>Balance</h3>
+    <p>${moves ? `A rebalance would move ${plural(moves, 'shard')}.` : 'The shards are balanced.'}</p>
+    <p class="muted">Shards move automatically and stay available.</p>
+    <div class="actions"><${RebalanceLink}/></div>
+  </div>`
+
+// NodeThumbnails lists the nodes that are not up first, and then the others by CPU usage.
+function NodeThumbnails({ nodes, styles }) {
+  const isUp = node => node.state == 'up'
+  const sorted = [...nodes].sort((a, b) => isUp(a) - isUp(b) || b.last_second.cpu - a.last_second.cpu)
+  const firstShards = node => view.value.shards.filter(shard => shard.primary == node.number).slice(0, 16)
+  return html`
+    <div class="thumbnails">
+      ${sorted.map(node => html`
+        <a key=${node.number} href=${'#cluster/' + node.name}>
+          <p>
+            <b>${node.name}</b>
+            <span class=${isUp(node) ? 'muted' : 'text-critical'}>
+              ${isUp(node) ? formatPercent(cpuFraction(node)) : node.state}
+            </span>
+          </p>
+          <svg viewBox="0 0 152 38">${squareGrid(firstShards(node), 8, 19, styles.primary)}</svg>
+        </a>`)}
+    </div>`
 }
 
 export function Cluster() {
-  const v = view.value, most = Math.max(...v.shards.map(s => s.bytes)), mean = v.shards.reduce((sum, s) => sum + s.work, 0) / v.shards.length
-  const [say, why] = v.stop
-  const wanted = v.nodes.filter(n => !detail.value || n.name.includes(detail.value)), shown = wanted.length ? wanted : v.nodes
-  const by = n => v.shards.filter(s => s.owner == n.number)
-  return html`<${Lead} say=${say} why=${shown.length > MANY ? 'Busiest first' : why}><${Legend}/><//>
-    ${shown.length > MANY ? html`<div class="mini">${[...shown].sort((a, b) => (a.state == 'up') - (b.state == 'up') || b.second.cpu - a.second.cpu).map(n => html`<a key=${n.number} href=${'#cluster/' + n.name}><p><b>${n.name}</b>
-        <span class=${n.state == 'up' ? 'q' : 'bt'}>${n.state == 'up' ? Math.round(100 * n.second.cpu / (n.processors || 1)) + ' %' : n.state}</span></p>
-        <svg viewBox="0 0 152 38">${squares(by(n).slice(0, 16), 8, 19, s => [served(s, mean), Math.sqrt(s.bytes / (most || 1))])}</svg></a>`)}</div>` :
-      html`<div class="two" style=${{ gridTemplateColumns: `repeat(${Math.max(Math.min(shown.length, 4), 3)},1fr)` }}>${shown.map(n => html`<${NodeColumn} key=${n.number} n=${n} most=${most} mean=${mean}/>`)}</div>
-      <div class="two lower"><${Chosen}/><${Catalog}/><div class="nd lo"><h3>Shards</h3><p>${v.planned.length ? `${v.planned.length} would be better elsewhere` : 'They are spread evenly'}</p><p class="q">They move by themselves, while they serve</p><div class="do"><${ToPreview}/></div></div></div>`}
-    ${v.commands.join && html`<p class="q pad">Add a node: <code>${v.commands.join}</code></p>`}`
+  const { nodes, shards, planned, commands, stop_advice: [advice, reason] } = view.value, styles = shardStyles(shards)
+  const matching = nodes.filter(node => node.name.includes(screenArgument.value))
+  const shown = matching.length ? matching : nodes, compact = shown.length > MAX_DETAILED_NODES
+  return html`
+    <${ScreenHeader} summary=${advice} hint=${compact ? 'Busiest nodes first' : reason}><${Legend}/><//>
+    ${compact ? html`<${NodeThumbnails} nodes=${shown} styles=${styles}/>` : html`
+      <div class="columns" style=${{ gridTemplateColumns: `repeat(${shown.length > 3 ? 4 : 3}, 1fr)` }}>
+        ${shown.map(node => html`<${NodeCard} key=${node.number} node=${node} styles=${styles}/>`)}
+      </div>
+      <div class="columns thirds"><${ShardCard}/><${CatalogCard}/><${BalanceCard} moves=${planned.length}/></div>`}
+    ${commands.join && html`<p class="muted padded">Add a node: <code>${commands.join}</code></p>`}`
 }

@@ -1,27 +1,70 @@
-// What a rebalance would move, before anybody asks for it.
+// A preview of the moves that a rebalance would make.
 import { html } from './html.js'
 import { view } from './state.js'
-import { Do } from './cli.js'
-import { Lead, Share, si, bytes, exact, plural } from './parts.js'
+import { CommandButton } from './command-line.js'
+import { InlineBar, ScreenHeader } from './components.js'
+import { formatBytes, formatCount, formatRate, plural } from './format.js'
+import { sumOf } from './lists.js'
 
-export const ToPreview = () => html`<a class="btn safe" href="#work/rebalance" data-c=${view.value.commands.preview}>Preview a rebalance</a>`
+export const RebalanceLink = () => html`
+  <a class="button safe" href="#tasks/rebalance" data-command=${view.value.commands.preview}>Preview rebalance</a>`
 
-const sum = (list, of) => list.reduce((all, s) => all + s[of], 0)
-const change = (from, to) => from == to ? from : html`<span class="q">${from} →</span> <b>${to}</b>`
-
-export function Preview() {
-  const { nodes, shards, planned } = view.value, name = number => nodes.find(n => n.number == number)?.name
-  const goes = new Map(planned.map(m => [m.shard, m.to])), moved = planned.map(m => shards[m.shard]), all = sum(shards, 'work') || 1
-  const row = n => {
-    const now = shards.filter(s => s.owner == n.number), then = shards.filter((s, i) => (goes.get(i) || s.to || s.owner) == n.number)
-    return html`<tr key=${n.number}><td>${n.name}</td><td class="r">${change(now.length, then.length)}</td><td class="r x">${change(bytes(sum(now, 'bytes')), bytes(sum(then, 'bytes')))}</td>
-      <td class="r">${change(si(sum(now, 'work')), si(sum(then, 'work')))}</td><td class="x"><${Share} part=${sum(then, 'work') / all}/></td></tr>`
+// NodeChanges shows each node's share of the shards before and after the planned moves.
+function NodeChanges() {
+  const { nodes, shards, planned } = view.value, totalRate = sumOf(shards, 'rate') || 1
+  const destinations = new Map(planned.map(move => [move.shard, move.to]))
+  const row = node => {
+    const before = shards.filter(shard => shard.primary == node.number)
+    const after = shards.filter((shard, i) => (destinations.get(i) || shard.to || shard.primary) == node.number)
+    const change = measure => measure(before) == measure(after) ? measure(before) :
+      html`<span class="muted">${measure(before)} →</span> <b>${measure(after)}</b>`
+    return html`
+      <tr key=${node.number}>
+        <td>${node.name}</td>
+        <td class="right">${change(list => list.length)}</td>
+        <td class="right wide-only">${change(list => formatBytes(sumOf(list, 'bytes')))}</td>
+        <td class="right">${change(list => formatRate(sumOf(list, 'rate')))}</td>
+        <td class="wide-only"><${InlineBar} fraction=${sumOf(after, 'rate') / totalRate}/></td>
+      </tr>`
   }
-  return html`${planned.length ? html`<${Lead} say=${`A rebalance moves ${plural(planned.length, 'shard')}, ${bytes(sum(moved, 'bytes'))}.`}
-      why="They are served meanwhile. If things stay as they are, this happens by itself"><${Do} command="TROUPE REBALANCE">Rebalance now<//><//>` :
-    html`<${Lead} say="No shard has to move." why="Numbers, memory and commands are about as even as moves can make them"/>`}
-    <div class="two halves"><table><thead><tr><th><b>Node</b></th><th class="r">Shards</th><th class="r x">Memory</th><th class="r">Commands a second</th><th class="x"></th></tr></thead>
-      <tbody>${nodes.filter(n => !n.witness).map(row)}</tbody></table>
-    ${planned.length > 0 && html`<table><thead><tr><th><b>Shard</b></th><th>Way</th><th class="r x">Keys</th><th>Why</th></tr></thead><tbody>${planned.map(m => html`<tr key=${m.shard}>
-      <td>${m.shard}</td><td>${name(m.from)} → ${name(m.to)}</td><td class="r x">${exact(shards[m.shard].keys)}</td><td class="wrap">${m.why}</td></tr>`)}</tbody></table>`}</div>`
+  return html`
+    <table>
+      <thead>
+        <tr>
+          <th><b>Node</b></th><th class="right">Shards</th><th class="right wide-only">Memory</th>
+          <th class="right">Commands/s</th><th class="wide-only"></th>
+        </tr>
+      </thead>
+      <tbody>${nodes.filter(node => !node.witness).map(row)}</tbody>
+    </table>`
+}
+
+function PlannedMoves() {
+  const { nodes, shards, planned } = view.value, nameOf = number => nodes.find(node => node.number == number)?.name
+  return html`
+    <table>
+      <thead><tr><th><b>Shard</b></th><th>Move</th><th class="right wide-only">Keys</th><th>Reason</th></tr></thead>
+      <tbody>
+        ${planned.map(move => html`
+          <tr key=${move.shard}>
+            <td>${move.shard}</td>
+            <td>${nameOf(move.from)} → ${nameOf(move.to)}</td>
+            <td class="right wide-only">${formatCount(shards[move.shard].keys)}</td>
+            <td class="wrap">${move.reason}</td>
+          </tr>`)}
+      </tbody>
+    </table>`
+}
+
+export function RebalancePreview() {
+  const { shards, planned } = view.value, bytes = sumOf(planned.map(move => shards[move.shard]), 'bytes')
+  return html`
+    ${planned.length ? html`
+      <${ScreenHeader} summary=${`A rebalance would move ${plural(planned.length, 'shard')} (${formatBytes(bytes)}).`}
+          hint="Shards stay available while they move. This happens automatically if the imbalance persists">
+        <${CommandButton} command="TROUPE REBALANCE">Rebalance now<//>
+      <//>` : html`
+      <${ScreenHeader} summary="The shards are balanced."
+        hint="No move would significantly improve the balance of shard count, memory or load"/>`}
+    <div class="columns halves"><${NodeChanges}/>${planned.length > 0 && html`<${PlannedMoves}/>`}</div>`
 }

@@ -1,132 +1,167 @@
-// What the page knows, and how it learns of it. Screens only read these signals.
+// The console's shared state, and the requests that keep it up to date.
 import { signal, computed, effect } from '@preact/signals'
 
-export const SCREENS = ['now', 'cluster', 'speed', 'keys', 'clients', 'work', 'log', 'settings']
-export const SPANS = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds of each step
-const MOMENTS = { 1: 600, 10: 2160, 60: 10080 }
+export const SCREENS = ['overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'log', 'settings']
+export const TIME_RANGES = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds per sample
+const MAX_LIVE_SAMPLES = 600
+const STREAM_TIMEOUT_MILLIS = 2500 // without an update, after which the console tries another node
 
-export const view = signal(null) // as the node has sent it last
-export const heard = signal(0) // when that was, by this machine's clock
-export const screen = signal('now')
-export const detail = signal('') // what the screen shows more of, such as a key
-export const span = signal('10 min')
-export const past = signal(null) // {step, from, values, took}, of all nodes together
-export const chosen = signal(null) // [from, to] in Unix seconds, that somebody has dragged over
-export const login = signal('') // what the login says, '': nobody needs to log in
-export const unlocked = signal(0) // until when the page may change things, 0: it may not
-export const clock = signal(Date.now()) // moves once a second
-export const dark = signal(localStorage.dark ? localStorage.dark == '1' : matchMedia('(prefers-color-scheme: dark)').matches)
+export const view = signal(null) // the latest view from /live
+export const lastUpdate = signal(0) // when it arrived, by the browser's clock
+export const screen = signal('overview')
+export const screenArgument = signal('') // the rest of the URL fragment, such as a key name
+export const timeRange = signal('10 min')
+export const history = signal(null) // {step, from, values, latency}, summed across all nodes
+export const selectedRange = signal(null) // [from, to] in Unix seconds, selected by dragging over a chart
+export const loginPrompt = signal('') // the text of the login form, or '' if no login is needed
+export const unlockedUntil = signal(0) // when write access ends
+export const clock = signal(Date.now()) // advances once per second
+export const darkMode = signal(
+  localStorage.dark ? localStorage.dark == '1' : matchMedia('(prefers-color-scheme: dark)').matches)
 
-export const may = computed(() => unlocked.value > clock.value)
-export const finding = computed(() => view.value?.findings[0])
+export const writable = computed(() => unlockedUntil.value > clock.value)
+export const headline = computed(() => view.value?.findings[0])
 
-/* ---------- the node that answers ---------- */
-let base = '' // the address of its page, '': the one that this page came from
-const token = () => sessionStorage.token || ''
-const headers = () => token() ? { Authorization: 'Bearer ' + token() } : {}
-const SILENT = 2500 // ms without news: another node is asked
+export const sleep = millis => new Promise(resolve => setTimeout(resolve, millis))
 
-async function fetched(path, options = {}) {
-  const r = await fetch(base + path, { ...options, headers: { ...headers(), ...options.headers } })
-  if (r.ok) return r
-  const why = (await r.text()).trim()
-  if (r.status == 401) login.value ||= why
-  throw new Error(why, { cause: r.status })
+// Requests.
+
+let baseURL = '' // of the node that the console uses, or '' for the node that served the page
+
+// request is fetch with the login token. If the request fails, the error's cause is the HTTP status.
+async function request(path, options = {}) {
+  const auth = sessionStorage.token ? { Authorization: 'Bearer ' + sessionStorage.token } : {}
+  const response = await fetch(baseURL + path, { ...options, headers: { ...auth, ...options.headers } })
+  if (response.ok) return response
+  const message = (await response.text()).trim()
+  if (response.status == 401) loginPrompt.value ||= message
+  throw new Error(message, { cause: response.status })
 }
 
-export const getJSON = async path => (await fetched(path)).json()
+export const getJSON = async path => (await request(path)).json()
 
-/* run sends a command to the node, as a client would, and returns {text, value, failed, locked}. */
-export async function run(order) {
-  const body = JSON.stringify({ ...(typeof order == 'string' ? { line: order } : { words: order }), unlocked: may.value })
+// runCommand runs a command, given as a line or as a list of arguments, and returns {text, value, failed, locked}.
+export async function runCommand(command) {
+  const input = typeof command == 'string' ? { line: command } : { args: command }
+  const body = JSON.stringify({ ...input, unlocked: writable.value })
   try {
-    return await (await fetched('/run', { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })).json()
-  } catch (e) { return { text: 'No answer: ' + e.message, failed: true } }
-}
-
-export async function enter(user, password) {
-  const r = await fetch(base + '/login', { method: 'POST', body: JSON.stringify({ user, password }) })
-  if (!r.ok) { login.value = (await r.text()).trim(); return }
-  sessionStorage.token = (await r.json()).token
-  login.value = ''
-}
-
-/* listen reads views from a node until it falls silent. */
-async function listen() {
-  const abort = new AbortController()
-  let timer
-  const alive = () => { clearTimeout(timer); timer = setTimeout(() => abort.abort(), SILENT) }
-  alive()
-  try {
-    const r = await fetched('/live', { signal: abort.signal })
-    const reader = r.body.pipeThrough(new TextDecoderStream()).getReader()
-    for (let text = ''; ;) {
-      const { value, done } = await reader.read()
-      if (done) return
-      alive()
-      const parts = (text + value).split('\n\n')
-      text = parts.pop()
-      if (parts.length) take(JSON.parse(parts.at(-1).slice('data: '.length)))
-    }
-  } finally { clearTimeout(timer); abort.abort() }
-}
-
-function take(v) {
-  view.value = v
-  heard.value = Date.now()
-  if (!past.value) load()
-  else grow(v)
-}
-
-/* follow asks one node after the other, so that the page outlives the one that it came from. */
-export async function follow() {
-  for (let next = 0; ; next++) {
-    try { await listen() } catch { /* the next one may answer */ }
-    while (login.value) await new Promise(r => setTimeout(r, 100))
-    const pages = ['', ...(view.value?.nodes || []).map(n => n.console).filter(a => a)]
-    await new Promise(r => setTimeout(r, Date.now() - heard.value > SILENT * 4 ? 500 : 20))
-    base = pages[next % pages.length]
+    const response = await request('/run', { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })
+    return await response.json()
+  } catch (error) {
+    return { text: 'Request failed: ' + error.message, failed: true }
   }
 }
 
-/* ---------- history ---------- */
-async function load() {
-  const step = SPANS[span.value]
+export async function logIn(user, password) {
+  const response = await fetch(baseURL + '/login', { method: 'POST', body: JSON.stringify({ user, password }) })
+  if (!response.ok) {
+    loginPrompt.value = (await response.text()).trim()
+    return
+  }
+  sessionStorage.token = (await response.json()).token
+  loginPrompt.value = ''
+}
+
+// streamViews reads views from the current node until the stream ends or times out.
+async function streamViews() {
+  const controller = new AbortController()
+  let timer
+  const resetTimeout = () => {
+    clearTimeout(timer)
+    timer = setTimeout(() => controller.abort(), STREAM_TIMEOUT_MILLIS)
+  }
+  resetTimeout()
   try {
-    const p = await getJSON('/past?step=' + step)
-    if (SPANS[span.value] == step) past.value = p
-  } catch { /* it comes with the next view */ }
+    const response = await request('/live', { signal: controller.signal })
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
+    for (let partial = ''; ;) {
+      const { value, done } = await reader.read()
+      if (done) return
+      resetTimeout()
+      const events = (partial + value).split('\n\n')
+      partial = events.pop()
+      if (events.length) applyView(JSON.parse(events.at(-1).slice('data: '.length)))
+    }
+  } finally {
+    clearTimeout(timer)
+    controller.abort()
+  }
 }
 
-/* grow adds a second to the history that is shown. Coarser ones are asked for anew. */
-function grow(v) {
-  const p = past.value
-  if (!p || p.step != 1) return
-  const at = Math.floor(v.at / 1000), next = p.from + p.took.length
-  if (at < next) return
-  if (at - next > 5) return void load()
-  const over = Math.max(0, p.took.length + at - next + 1 - MOMENTS[1])
-  for (const [name, list] of Object.entries(p.values)) for (let i = next; i <= at; i++) list.push(v.second[name])
-  for (let i = next; i <= at; i++) p.took.push(v.second.took)
-  if (over) { p.took.splice(0, over); p.from += over; for (const list of Object.values(p.values)) list.splice(0, over) }
-  past.value = { ...p }
+function applyView(next) {
+  view.value = next
+  lastUpdate.value = Date.now()
+  if (history.value) extendHistory(next)
+  else loadHistory()
 }
 
-effect(() => { span.value; if (view.peek()) { past.value = null; load() } })
-setInterval(() => { clock.value = Date.now(); if (SPANS[span.value] > 1 && clock.value / 1000 % SPANS[span.value] < 1) load() }, 1000)
+// followCluster streams views from each node in turn, so that the console survives the node that served it.
+export async function followCluster() {
+  for (let attempt = 0; ; attempt++) {
+    await streamViews().catch(() => {}) // The banner reports it if no node responds.
+    while (loginPrompt.value) await sleep(100)
+    const urls = ['', ...(view.value?.nodes || []).map(node => node.console).filter(Boolean)]
+    await sleep(Date.now() - lastUpdate.value > 4 * STREAM_TIMEOUT_MILLIS ? 500 : 20)
+    baseURL = urls[attempt % urls.length]
+  }
+}
 
-/* ---------- the address ---------- */
-export function go(to, more = '') { location.hash = to + (more && '/' + encodeURIComponent(more)) }
+// History.
+
+async function loadHistory() {
+  const step = TIME_RANGES[timeRange.value]
+  const series = await getJSON('/history?step=' + step).catch(() => null) // The next view triggers a retry.
+  if (series && TIME_RANGES[timeRange.value] == step) history.value = series
+}
+
+// extendHistory appends a view's stats to the per-second history. Coarser histories are reloaded periodically instead.
+function extendHistory({ at, last_second: stats }) {
+  const series = history.value
+  const now = Math.floor(at / 1000), next = series.from + series.latency.length
+  if (series.step != 1 || now < next) return
+  if (now - next > 5) {
+    loadHistory()
+    return
+  }
+  const columns = Object.entries({ ...series.values, latency: series.latency })
+  const excess = Math.max(0, now + 1 - series.from - MAX_LIVE_SAMPLES)
+  for (const [name, values] of columns) {
+    for (let second = next; second <= now; second++) values.push(stats[name])
+    values.splice(0, excess)
+  }
+  history.value = { ...series, from: series.from + excess }
+}
+
+effect(() => {
+  timeRange.value // Reading the signal subscribes to it.
+  if (!view.peek()) return
+  history.value = null
+  loadHistory()
+})
+
+setInterval(() => {
+  clock.value = Date.now()
+  const step = TIME_RANGES[timeRange.value]
+  if (step > 1 && clock.value / 1000 % step < 1) loadHistory()
+}, 1000)
+
+// Routing.
+
+export function navigate(name, argument = '') {
+  location.hash = name + (argument && '/' + encodeURIComponent(argument))
+}
+
 function route() {
-  const [name, more] = location.hash.slice(1).split('/')
-  screen.value = SCREENS.includes(name) ? name : 'now'
-  detail.value = decodeURIComponent(more || '')
+  const [name, argument] = location.hash.slice(1).split('/')
+  screen.value = SCREENS.includes(name) ? name : 'overview'
+  screenArgument.value = decodeURIComponent(argument || '')
 }
 addEventListener('hashchange', route)
 route()
 
 effect(() => {
-  document.documentElement.className = (dark.value ? 'dark ' : '') + (may.value ? 'may' : '')
-  const f = finding.value, sign = { warn: '! ', bad: '✕ ' }[f?.level] || ''
-  document.title = sign ? sign + f.say : view.value?.cluster || 'Troupe'
+  document.documentElement.classList.toggle('dark', darkMode.value)
+  document.documentElement.classList.toggle('writable', writable.value)
+  const prefix = { warn: '! ', critical: '✕ ' }[headline.value?.level]
+  document.title = prefix ? prefix + headline.value.summary : view.value?.cluster || 'Troupe'
 })

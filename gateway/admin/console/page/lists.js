@@ -1,0 +1,6 @@
+// Helpers for arrays.
+
+// pairs turns [a, b, c, d] into [[a, b], [c, d]].
+export const pairs = list => Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]])
+
+export const sumOf = (list, field) => list.reduce((sum, item) => sum + item[field], 0)

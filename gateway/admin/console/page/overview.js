@@ -1,0 +1,124 @@
+// The Overview screen: findings, charts, running tasks and recent events.
+import { html } from './html.js'
+import { view, runCommand } from './state.js'
+import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
+import { Charts } from './charts.js'
+import { isResponsive } from './cluster.js'
+import { EventRow, ProgressBar, StatusIcon, squareGrid } from './components.js'
+import { formatSeconds, formatTimeOrDate } from './format.js'
+import { sumOf } from './lists.js'
+
+const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
+
+// fittedGrid draws the largest squares of which capacity fit into the width.
+function fittedGrid(items, capacity, width, classOf) {
+  let cell = 33
+  while (cell > 3 && Math.floor(width / cell) * Math.floor(80 / cell) < capacity) cell--
+  return squareGrid(items, Math.floor(width / cell), cell, item => [classOf(item), 1])
+}
+
+// ShardMap is the banner's miniature of all shards, grouped by primary.
+export function ShardMap() {
+  const { nodes, shards } = view.value
+  const meanRate = sumOf(shards, 'rate') / shards.length, mostShards = Math.max(...nodes.map(node => node.shards))
+  const shardClass = shard => {
+    if (!shard.up) return 'unavailable'
+    return shard.rate > 8 * meanRate && meanRate > 50 ? 'load-4' : 'load-1'
+  }
+  const width = 345 / Math.max(nodes.length, 3)
+  const nodeShards = (node, i) => html`
+    <svg x=${i * width} width=${width - 6}>
+      ${fittedGrid(shards.filter(shard => shard.primary == node.number), mostShards, width - 14, shardClass)}
+      <text y="96">${node.name}${node.state == 'up' ? '' : ' ' + node.state}</text>
+    </svg>`
+  return html`
+    <a class="shard-map" href="#cluster" aria-label="All shards, by node">
+      <svg viewBox="0 0 340 100">
+        ${nodes.length <= MAX_DETAILED_NODES ? nodes.map(nodeShards) : html`
+          ${fittedGrid(nodes, nodes.length, 340, node => isResponsive(node) ? 'load-1' : 'unavailable')}
+          <text y="96">${nodes.filter(isResponsive).length} of ${nodes.length} nodes are up</text>`}
+      </svg>
+    </a>`
+}
+
+// silenceAlert silences an alert on all nodes, and preserves the unexpired silences of other alerts.
+async function silenceAlert(name, seconds) {
+  const now = Math.floor(view.value.at / 1000), reply = await runCommand(['CONFIG', 'GET', 'alert-silence'])
+  const others = (reply.failed ? '' : reply.value[1]).split(' ').filter(entry => {
+    const [alert, until] = entry.split(':')
+    return alert != name && until > now
+  })
+  runAndShow(`CONFIG SET alert-silence "${[...others, `${name}:${now + seconds}`].join(' ')}"`)
+}
+
+export function FindingActions({ finding }) {
+  const { name, level, action, key } = finding, silenced = level == 'silenced'
+  return html`
+    <div class="actions">
+      ${action && html`<${CommandButton} command=${action}>${finding.action_label}<//><code>${action}</code>`}
+      ${key && html`<a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
+      ${(level == 'warn' || silenced) && html`
+        <button data-command=${`CONFIG SET alert-silence ${name}:UNIX-TIME`}
+            onClick=${() => silenceAlert(name, silenced ? 0 : 3600)}>
+          <u>${silenced ? 'Unsilence' : 'Silence for 1 h'}</u>
+        </button>`}
+    </div>`
+}
+
+const Finding = ({ finding }) => html`
+  <div class="finding">
+    <span class=${{ critical: 'text-critical', warn: 'text-warn' }[finding.level] || 'muted'}>
+      <${StatusIcon} level=${finding.level == 'critical' ? 'critical' : 'warn'}/>
+    </span>
+    <div><b>${finding.summary}</b><br/><span class="muted">${finding.detail}</span></div>
+    <${FindingActions} finding=${finding}/>
+  </div>`
+
+const TaskSummary = ({ task }) => html`
+  <div class="task-summary">
+    ${task.name}
+    <${ProgressBar} fraction=${task.fraction}/>
+    <span class="muted">
+      ${task.progress}${task.seconds_left >= 0 && `, ${formatSeconds(Math.ceil(task.seconds_left))} left`}
+    </span>
+  </div>`
+
+const Step = ({ title, hint, children }) => html`
+  <div><div><b>${title}</b><br/><span class="muted">${hint}</span></div>${children}</div>`
+
+// GettingStarted replaces the charts while a single node is still empty.
+function GettingStarted() {
+  const { connect, join, bench } = view.value.commands
+  const step = (title, hint, command) => command && html`
+    <${Step} title=${title} hint=${hint}><code>${command}</code><//>`
+  return html`
+    <div class="getting-started">
+      ${step('Connect', 'Use any Redis client.', connect)}
+      ${step('Add a node', 'It serves some of the shards and replicates the others.', join)}
+      ${step('Run a benchmark', 'Compare Troupe with redis-server, if it is installed.', bench)}
+      <${Step} title="Migrate" hint="Copy the data from a running Redis server.">
+        <span><${PrefillButton} command="TROUPE IMPORT START redis://">Import from Redis…<//></span>
+      <//>
+      <p class="muted">Charts appear here once the first key is written.</p>
+    </div>`
+}
+
+export function Overview() {
+  const { findings, tasks, events } = view.value
+  if (findings[0].level == 'unused') return html`<${GettingStarted}/>`
+  return html`
+    <div class="overview">
+      <div class="findings">
+        ${findings.slice(1).map(finding => html`<${Finding} key=${finding.name} finding=${finding}/>`)}
+      </div>
+      <${Charts}/>
+      <div class="sidebar">
+        <h3>Tasks</h3>
+        ${tasks.map(task => html`<${TaskSummary} key=${task.name} task=${task}/>`)}
+        ${!tasks.length && html`<p class="muted">No tasks are running.</p>`}
+        <h3>Recent events</h3>
+        ${events.map(event => html`<${EventRow} time=${formatTimeOrDate(event.at)} message=${event.message}/>`)}
+        ${!events.length && html`<p class="muted">No events since this node started.</p>`}
+      </div>
+    </div>`
+}
