@@ -70,35 +70,35 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	}
 	a.mustDo("CONFIG", "SET", "slowlog-log-slower-than", "1000")
 	p := openTab(t, a.consoleURL()+"#keys")
-	p.awaitText("#names", "3,000\t3.1")
-	p.awaitText("#largest tbody tr:first-child", "cart:7")
-	p.awaitText("main", "of 4,501 keys. Go on")
+	p.awaitText("#key-patterns", "3,000\t3.1")
+	p.awaitText("#largest-keys tbody tr:first-child", "cart:7")
+	p.awaitText("main", "of 4,501 keys. Load more")
 
 	start := time.Now()
 	stop := startReadLoad(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
-	t.Logf("a key with 20%% of the load topped the list after %v", p.awaitText("#hot tbody tr:first-child", "user:0").Round(time.Millisecond))
+	t.Logf("a key with 20%% of the load topped the list after %v", p.awaitText("#hot-keys tbody tr:first-child", "user:0").Round(time.Millisecond))
 	if err := a.client(1).HGetAll(t.Context(), "cart:7").Err(); err != nil {
 		t.Fatal(err)
 	}
 	stop()
 	ended := time.Now().Add(time.Second)
-	p.open("speed")
+	p.open("performance")
 	p.drag(ended.Add(2*time.Second), ended.Add(3*time.Second))
-	p.awaitText("#hot", "No key stands out.")
-	if slow := p.eval("slow.innerText"); strings.Contains(slow, "HGETALL") {
+	p.awaitText("#hot-keys", "No hot keys.")
+	if slow := p.eval(`document.querySelector("#slow-commands").innerText`); strings.Contains(slow, "HGETALL") {
 		t.Errorf("a later time range shows the slow command: %s", slow)
 	}
 	p.drag(start, ended)
-	p.awaitText("#hot", "user:0")
-	p.click("#slow a", "HGETALL cart:*")
+	p.awaitText("#hot-keys", "user:0")
+	p.click("#slow-commands a", "HGETALL cart:*")
 	p.awaitText(".key-value", "hash, 100,000 fields")
 
 	p.open("keys/session:*")
 	p.click("#lock", "Read-only")
-	p.click("#sweep button", "Count them")
-	p.awaitText("#sweep", "This deletes 1,500 keys.")
-	p.click("#sweep button", "Delete them")
-	p.awaitText("#sweep", "1,500 keys deleted.")
+	p.click("#bulk-delete button", "Delete matching keys")
+	p.awaitText("#bulk-delete", "This deletes 1,500 keys.")
+	p.click("#bulk-delete button", "Delete keys")
+	p.awaitText("#bulk-delete", "1,500 keys deleted.")
 	if got := a.mustDo("DBSIZE"); got != "3001" {
 		t.Errorf("%s keys remain, want 3001", got)
 	}
@@ -128,8 +128,8 @@ func TestConsoleShowsTasks(t *testing.T) {
 	writeKeys(a, "user:", 20_000, 100)
 	p := openTab(t, a.consoleURL()+"#cluster")
 	p.click("#lock", "Read-only")
-	p.click(".button", "Preview a rebalance")
-	p.awaitText("h2", "No shard has to move.")
+	p.click(".button", "Preview rebalance")
+	p.awaitText("h2", "The shards are balanced.")
 
 	keys, client := keyPerShard(b)[:6], a.client(1)
 	if err := client.HotKeysStart(t.Context(), &redis.HotKeysStartArgs{Metrics: []redis.HotKeysMetric{redis.HotKeysMetricCPU}, Count: 3}).Err(); err != nil {
@@ -150,11 +150,11 @@ func TestConsoleShowsTasks(t *testing.T) {
 		return ""
 	})
 
-	p.open("work")
-	p.awaitText("h2", "Nothing is running.")
-	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".wk:has(.bar)")?.innerText }).observe(document.body, { subtree: true, childList: true, characterData: true })`)
+	p.open("tasks")
+	p.awaitText("h2", "No tasks are running.")
+	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".task:has(.progress)")?.innerText }).observe(document.body, { subtree: true, childList: true, characterData: true })`)
 	a.mustDo("TROUPE", "DRAIN", b.name)
-	p.awaitText(".lead", "n2 is drained and safe to stop.")
+	p.awaitText(".screen-header", "n2 is drained and safe to stop.")
 	for _, want := range []string{"Drain n2", "The node is leaving", " s left"} {
 		if bars := p.eval("window.bars"); !strings.Contains(bars, want) {
 			t.Errorf("no progress bar showed %q: %s", want, bars)

@@ -204,7 +204,7 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	if err == nil {
 		r.state.Store(stateInSync)
 		r.warnedFull = false
-		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "took", time.Since(began).Round(time.Millisecond))
+		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration", time.Since(began).Round(time.Millisecond))
 		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // previous replicas may no longer be needed
 		err = r.maintain(ctx, l)
 	}

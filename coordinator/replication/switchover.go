@@ -160,7 +160,7 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 	}) {
 		time.Sleep(time.Millisecond)
 	}
-	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(list), "took", time.Since(began))
+	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(list), "duration", time.Since(began))
 	return err
 }
 
