@@ -1,11 +1,9 @@
 package load
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"syscall"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // fill writes FillKeys keys to each side and measures its memory.
@@ -195,18 +194,9 @@ func connect(ctx context.Context, to []target.Endpoint, n int) ([]net.Conn, erro
 const pingTimeout = 10 * time.Second
 
 func ping(c net.Conn) error {
-	if err := c.SetDeadline(time.Now().Add(pingTimeout)); err != nil {
-		return err
+	v, err := client.NewConn(c).Do(pingTimeout, "PING")
+	if err == nil && string(v.Text) != "PONG" {
+		err = fmt.Errorf("unexpected reply to PING: %s", v.Format())
 	}
-	if _, err := io.WriteString(c, "*1\r\n$4\r\nPING\r\n"); err != nil {
-		return err
-	}
-	reply, err := bufio.NewReaderSize(c, 64).ReadString('\n')
-	if err != nil {
-		return err
-	}
-	if reply != "+PONG\r\n" {
-		return fmt.Errorf("unexpected reply to PING: %q", reply)
-	}
-	return nil
+	return err
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -229,17 +228,20 @@ func (m *migration) flush() bool {
 	return true
 }
 
+// maxMigrateReplyBytes limits a reply from the target, which is a status or an error.
+const maxMigrateReplyBytes = 4 << 10
+
 // readReply reads one reply. alive reports whether a reply arrived, and ok whether it indicates success.
 func (m *migration) readReply() (ok, alive bool) {
-	line, err := m.replies.ReadSlice('\n')
+	v, err := reply.Read(m.replies, maxMigrateReplyBytes)
 	if err != nil {
 		return false, m.fail(errMigrateRead)
 	}
-	if line[0] != '-' {
+	if !v.IsError() {
 		return true, true
 	}
 	if m.errReply == "" {
-		m.errReply = reply.Error("ERR Target instance replied with error: " + strings.TrimRight(string(line[1:]), "\r\n"))
+		m.errReply = reply.Error("ERR Target instance replied with error: " + string(v.Bulk))
 	}
 	return false, true
 }

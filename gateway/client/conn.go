@@ -7,16 +7,17 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Limits on a reply. The server is not trusted and may announce any length.
 const (
 	maxBulkBytes = 64 << 20 // the largest reply in the tests is a few MiB
-	maxElems     = 4 << 20
-	maxDepth     = 64 // deeper than any reply that Redis produces
+	maxElems     = 8 << 20  // a map counts two per entry
+	maxDepth     = 64       // deeper than any reply that Redis produces
 )
 
 // Conn is one client connection. It is not safe for concurrent use.
@@ -96,58 +97,17 @@ func Command(args ...[]byte) []byte {
 
 func (c *Conn) read(depth int) (Value, error) {
 	if depth > maxDepth {
-		return Value{}, errors.New("reply nested too deeply")
+		return Value{}, fmt.Errorf("%w: nested too deeply", reply.ErrProtocol)
 	}
-	line, err := c.readLine()
+	head, err := reply.Read(c.in, maxBulkBytes)
 	if err != nil {
 		return Value{}, err
 	}
-	if len(line) == 0 {
-		return Value{}, errors.New("empty reply line")
+	if head.Len > maxElems {
+		return Value{}, fmt.Errorf("%w: more than %d elements", reply.ErrProtocol, maxElems)
 	}
-	v := Value{Kind: line[0]}
-	switch v.Kind {
-	case Simple, Error, Int, Double, Bool, BigNumber, Null:
-		v.Text = line[1:]
-		return v, nil
-	case Bulk, Verbatim, BlobError:
-		return c.readBlob(v, line[1:])
-	case Array, Map, Set, Push, Attribute:
-		return c.readAggregate(v, line[1:], depth)
-	}
-	return Value{}, fmt.Errorf("unknown reply type in %q", line)
-}
-
-func (c *Conn) readBlob(v Value, count []byte) (Value, error) {
-	n, err := parseLength(count, maxBulkBytes)
-	if err != nil || n < 0 {
-		v.Nil = n < 0
-		return v, err
-	}
-	buf := make([]byte, n+2)
-	if _, err := io.ReadFull(c.in, buf); err != nil {
-		return Value{}, err
-	}
-	if !bytes.HasSuffix(buf, []byte("\r\n")) {
-		return Value{}, errors.New("bulk string does not end in CRLF")
-	}
-	v.Text = buf[:n]
-	return v, nil
-}
-
-func (c *Conn) readAggregate(v Value, count []byte, depth int) (Value, error) {
-	n, err := parseLength(count, maxElems)
-	if err != nil || n < 0 {
-		v.Nil = n < 0
-		return v, err
-	}
-	switch v.Kind {
-	case Map:
-		n *= 2
-	case Attribute:
-		n = n*2 + 1
-	}
-	for range n {
+	v := Value{Kind: head.Kind, Text: head.Bulk, Nil: head.Null() && head.Kind != Null}
+	for range head.Len {
 		e, err := c.read(depth + 1)
 		if err != nil {
 			return Value{}, err
@@ -155,26 +115,6 @@ func (c *Conn) readAggregate(v Value, count []byte, depth int) (Value, error) {
 		v.Elems = append(v.Elems, e)
 	}
 	return v, nil
-}
-
-// parseLength parses an announced length. -1 means nil, and anything lower or above limit is an error.
-func parseLength(b []byte, limit int) (int, error) {
-	n, err := strconv.Atoi(string(b))
-	if err != nil || n < -1 || n > limit {
-		return 0, fmt.Errorf("invalid length %q in reply", b)
-	}
-	return n, nil
-}
-
-func (c *Conn) readLine() ([]byte, error) {
-	line, err := c.in.ReadBytes('\n')
-	if err != nil {
-		return nil, err
-	}
-	if len(line) < 2 || line[len(line)-2] != '\r' {
-		return nil, fmt.Errorf("reply line %q does not end in CRLF", line)
-	}
-	return line[:len(line)-2], nil
 }
 
 // Snapshot reads the reply to SYNC and returns the RDB file and its size. It calls alive for each keepalive that

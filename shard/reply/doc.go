@@ -3,4 +3,8 @@
 // replies that commands share; those that Redis has match its text byte for byte.
 //
 // Some plain RESP2 values are encoded by the redcon library. The RESP3 encoders are Troupe's own.
+//
+// The package also holds the only parser for replies from other servers, because MIGRATE needs it below the gateway
+// layer. Read returns values, Skip discards a reply, and Counter counts replies in a stream without allocating. All
+// three bound what a server can make them store. Parse is for replies that Troupe itself wrote, and checks nothing.
 package reply

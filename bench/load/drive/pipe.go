@@ -9,8 +9,8 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/troupedb/troupe/bench/load/reply"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // pipe is the protocol state of one connection, without any I/O. It produces the bytes to send and interprets the bytes

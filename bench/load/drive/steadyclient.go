@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/bench/load/reply"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 const (

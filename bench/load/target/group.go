@@ -174,16 +174,12 @@ func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
 	}
 	defer c.conn.Close()
 	reply, err := c.doNested(append([]string{"COMMAND", "GETKEYS"}, args...)...)
-	var refused ReplyError
-	if errors.As(err, &refused) {
+	if isErrorReply(err) {
 		return nil, nil
 	}
-	all, _ := reply.([]any)
 	var keys []string
-	for _, v := range all {
-		if key, ok := v.(string); ok {
-			keys = append(keys, key)
-		}
+	for _, key := range reply.Elems {
+		keys = append(keys, string(key.Text))
 	}
 	return keys, err
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/load/resptest"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -118,6 +119,21 @@ func TestTwoAddressesOfOneProcessAreCountedOnce(t *testing.T) {
 	}
 }
 
+// valueOf converts nested slices of strings and nils to a reply.
+func valueOf(x any) client.Value {
+	switch x := x.(type) {
+	case string:
+		return client.Value{Kind: client.Bulk, Text: []byte(x)}
+	case []any:
+		v := client.Value{Kind: client.Array}
+		for _, elem := range x {
+			v.Elems = append(v.Elems, valueOf(elem))
+		}
+		return v
+	}
+	return client.Value{Kind: client.Bulk, Nil: true}
+}
+
 func TestParseSlots(t *testing.T) {
 	node := func(host any, port string) []any { return []any{host, port, "id", []any{}} }
 	reply := []any{
@@ -125,7 +141,7 @@ func TestParseSlots(t *testing.T) {
 		[]any{"100", "16000", node("", "2")},
 		[]any{"16001", "16383", node("10.0.0.1", "1")},
 	}
-	m, err := parseSlots(reply, "asked:7")
+	m, err := parseSlots(valueOf(reply), "asked:7")
 	if err != nil || !slices.Equal(m.Nodes, []string{"10.0.0.1:1", "asked:2"}) {
 		t.Fatalf("%v %v", m, err)
 	}
@@ -142,7 +158,7 @@ func TestParseSlots(t *testing.T) {
 		"5 to 4 is not a valid slot range":          []any{[]any{"5", "4", node("a", "1")}},
 		"0 to 16384 is not a valid slot range":      []any{[]any{"0", "16384", node("a", "1")}},
 		"x to 1 is not a valid slot range":          []any{[]any{"x", "1", node("a", "1")}},
-		"<nil> is not a node address":               []any{[]any{"0", "1", nil}},
+		"$-1 is not a node address":                 []any{[]any{"0", "1", nil}},
 		"has no port":                               []any{[]any{"0", "1", []any{"a", nil}}},
 		"address \"asked\": address asked: missing": []any{[]any{"0", "1", node(nil, "1")}},
 	} {
@@ -150,14 +166,14 @@ func TestParseSlots(t *testing.T) {
 		if strings.HasPrefix(want, "address") {
 			queriedAddr = "asked"
 		}
-		if _, err := parseSlots(bad, queriedAddr); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parseSlots(valueOf(bad), queriedAddr); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
 }
 
 func TestControlRepliesAreBounded(t *testing.T) {
-	for _, bad := range []string{"*99999\r\n", "*-2\r\n", "$-2\r\n", strings.Repeat("*1\r\n", 20) + ":1\r\n", "%1\r\n"} {
+	for _, bad := range []string{"*99999999\r\n", "*-2\r\n", "$-2\r\n", strings.Repeat("*1\r\n", 100), "$99999999\r\n"} {
 		s := resptest.Start(t, 0, func([]string) string { return bad })
 		if _, err := (Endpoint{Addr: s.Addr}).Slots(context.Background()); err == nil {
 			t.Errorf("%q was accepted", bad)

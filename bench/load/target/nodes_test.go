@@ -1,7 +1,6 @@
 package target
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"net"
@@ -12,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // asNode is the argument that makes the test binary act as a node of a fake cluster.
@@ -64,15 +65,15 @@ func node(args []string) error {
 
 func serveNode(c net.Conn, sharedDir string) {
 	defer c.Close()
-	r := bufio.NewReader(c)
+	r := client.NewConn(c)
 	for {
-		v, err := readValue(r, 0)
+		v, err := r.Read(time.Hour)
 		if err != nil {
 			return
 		}
 		var text strings.Builder
-		for _, w := range v.([]any) {
-			text.WriteString(w.(string) + " ")
+		for _, w := range v.Elems {
+			text.WriteString(string(w.Text) + " ")
 		}
 		reply := "-ERR no\r\n"
 		switch strings.TrimSpace(text.String()) {

@@ -3,13 +3,13 @@ package target
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -54,18 +54,16 @@ func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, er
 		return nil, "", err
 	}
 	v, err := c.doNested("CONFIG", "GET", "cluster-mode-port")
-	var refused ReplyError
-	if err != nil && !errors.As(err, &refused) {
+	if err != nil && !isErrorReply(err) {
 		c.conn.Close()
 		return nil, "", err
 	}
 	host, _, err := net.SplitHostPort(e.Addr)
-	pair, _ := v.([]any)
-	if err != nil || len(pair) != 2 {
+	if err != nil || len(v.Elems) != 2 {
 		return c, e.Addr, nil
 	}
 	c.conn.Close()
-	e.Addr = net.JoinHostPort(host, fmt.Sprint(pair[1]))
+	e.Addr = net.JoinHostPort(host, string(v.Elems[1].Text))
 	c, err = e.control(ctx)
 	return c, e.Addr, err
 }
@@ -83,16 +81,15 @@ func (c *controlConn) slots(addr string) (*SlotMap, error) {
 }
 
 // parseSlots parses [[first, last, [host, port, …], replica…]…]. An empty host means the host that was queried.
-func parseSlots(reply any, queriedAddr string) (*SlotMap, error) {
-	ranges, ok := reply.([]any)
-	if !ok {
-		return nil, fmt.Errorf("%.60v is not a list of slot ranges", reply)
+func parseSlots(ranges client.Value, queriedAddr string) (*SlotMap, error) {
+	if !ranges.IsAggregate() {
+		return nil, fmt.Errorf("%.60s is not a list of slot ranges", ranges.Format())
 	}
 	m := &SlotMap{}
 	for s := range m.primary {
 		m.primary[s] = unassigned
 	}
-	for _, r := range ranges {
+	for _, r := range ranges.Elems {
 		first, last, addr, err := parseRange(r, queriedAddr)
 		if err != nil {
 			return nil, err
@@ -124,24 +121,22 @@ func (m *SlotMap) nodeIndex(addr string) int {
 	return len(m.Nodes) - 1
 }
 
-func parseRange(r any, queriedAddr string) (first, last int, addr string, err error) {
-	fields, ok := r.([]any)
-	if !ok || len(fields) < 3 {
-		return 0, 0, "", fmt.Errorf("%.60v is not a slot range with a primary", r)
+func parseRange(r client.Value, queriedAddr string) (first, last int, addr string, err error) {
+	if len(r.Elems) < 3 {
+		return 0, 0, "", fmt.Errorf("%.60s is not a slot range with a primary", r.Format())
 	}
-	first, errFirst := parseInt(fields[0])
-	last, errLast := parseInt(fields[1])
+	from, to, primary := r.Elems[0].Text, r.Elems[1].Text, r.Elems[2]
+	first, errFirst := strconv.Atoi(string(from))
+	last, errLast := strconv.Atoi(string(to))
 	if errFirst != nil || errLast != nil || first < 0 || last < first || last >= slot.Count {
-		return 0, 0, "", fmt.Errorf("%v to %v is not a valid slot range", fields[0], fields[1])
+		return 0, 0, "", fmt.Errorf("%s to %s is not a valid slot range", from, to)
 	}
-	primary, ok := fields[2].([]any)
-	if !ok || len(primary) < 2 {
-		return 0, 0, "", fmt.Errorf("%.60v is not a node address", fields[2])
+	if len(primary.Elems) < 2 {
+		return 0, 0, "", fmt.Errorf("%.60s is not a node address", primary.Format())
 	}
-	host, _ := primary[0].(string)
-	port, ok := primary[1].(string)
-	if !ok {
-		return 0, 0, "", fmt.Errorf("%.60v has no port", fields[2])
+	host, port := string(primary.Elems[0].Text), string(primary.Elems[1].Text)
+	if port == "" {
+		return 0, 0, "", fmt.Errorf("%.60s has no port", primary.Format())
 	}
 	if host == "" || host == "?" {
 		if host, _, err = net.SplitHostPort(queriedAddr); err != nil {
@@ -151,23 +146,14 @@ func parseRange(r any, queriedAddr string) (first, last int, addr string, err er
 	return first, last, net.JoinHostPort(host, port), nil
 }
 
-func parseInt(v any) (int, error) {
-	text, ok := v.(string)
-	if !ok {
-		return 0, fmt.Errorf("%v is not a number", v)
-	}
-	return strconv.Atoi(text)
-}
-
 // members returns the addresses of the members of the server's cluster, or nil if the server is not in a cluster or
 // does not list them. It omits members that the server itself cannot reach.
 func (s *Server) members() ([]string, error) {
 	text, err := s.control.do("CLUSTER", "NODES")
-	var refused ReplyError
 	switch {
-	case errors.As(err, &refused) && strings.HasPrefix(s.Version, troupeVersion):
+	case isErrorReply(err) && strings.HasPrefix(s.Version, troupeVersion):
 		return s.control.troupeMembers()
-	case errors.As(err, &refused):
+	case isErrorReply(err):
 		return nil, nil
 	}
 	if err != nil {

@@ -118,14 +118,14 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	if head, _ := a.replies.Peek(1); string(head) != "*" {
 		return cmp.Or(queued, a.readReplies(1, all))
 	}
-	_, _ = readLine(a.replies) // if this fails, so does the next read
+	_, _ = reply.Read(a.replies, maxReplyText) // the array's header; if this fails, so does the next read
 	return a.readReplies(n, each)
 }
 
 // readReplies reads n replies and returns the first error. what describes the command for a reply.
 func (a *applier) readReplies(n int, what func(i int) string) (first error) {
 	for i := range n {
-		switch err := readReply(a.replies, nil); {
+		switch err := reply.Skip(a.replies); {
 		case err == nil:
 		case !isErrorReply(err):
 			a.conn.Close()

@@ -2,13 +2,11 @@ package upstream
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/url"
 	"strconv"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -144,7 +141,7 @@ func (s *sourceConn) send(args ...string) error {
 // do sends a command and returns the last string in its reply. An error reply is returned as a wrapped reply.Error.
 func (s *sourceConn) do(args ...string) (text string, err error) {
 	if err = s.send(args...); err == nil {
-		err = readReply(s.in, &text)
+		text, err = s.receive()
 	}
 	if err != nil && !errors.As(err, &connError{}) {
 		err = fmt.Errorf("%s replied to %s with: %w", s.addr, args[0], err)
@@ -157,48 +154,35 @@ func isErrorReply(err error) bool { return errors.As(err, new(reply.Error)) }
 // maxReplyText is the maximum size in bytes of a reply string that is retained.
 const maxReplyText = 16 << 20
 
-var errReply = errors.New("data that is not a valid RESP reply")
-
-// readLine returns the next non-empty line, which is valid until the next read. A busy master sends empty lines as
-// keepalives.
-func readLine(in *bufio.Reader) (line []byte, err error) {
-	for len(line) == 0 && err == nil {
-		line, err = in.ReadSlice('\n')
-		line = bytes.TrimRight(line, "\r\n")
+// skipKeepalives waits for the next reply, and discards the empty lines that a busy master sends before it.
+func (s *sourceConn) skipKeepalives() error {
+	for {
+		b, err := s.in.ReadByte()
+		if err != nil {
+			return err
+		}
+		if b != '\r' && b != '\n' {
+			return s.in.UnreadByte()
+		}
 	}
-	return line, err
 }
 
-// readReply reads a RESP2 reply and returns the first error in it as a reply.Error. If last is not nil, it receives the
-// last string in the reply.
-func readReply(in *bufio.Reader, last *string) (first error) {
-	for left := int64(1); left > 0; left-- {
-		line, err := readLine(in)
-		if err != nil {
-			return err
-		}
-		switch n, counts := num.ParseInt(line[1:]); {
-		case line[0] == '-':
-			first = cmp.Or[error](first, reply.Error(line[1:]))
-		case line[0] == '+' || line[0] == ':':
-			if last != nil {
-				*last = string(line[1:])
-			}
-		case !counts || line[0] != '*' && line[0] != '$' || last != nil && n > maxReplyText:
-			return errReply
-		case n < 0:
-		case line[0] == '*':
-			left += n
-		case last == nil:
-			_, err = in.Discard(int(n) + 2)
-		default:
-			text := make([]byte, n+2)
-			_, err = io.ReadFull(in, text)
-			*last = string(text[:n])
-		}
-		if err != nil {
-			return err
+// receive reads a reply. It returns the last string in it, and the first error in it as a reply.Error.
+func (s *sourceConn) receive() (last string, first error) {
+	if err := s.skipKeepalives(); err != nil {
+		return "", err
+	}
+	for pending := 1; pending > 0; pending-- {
+		switch v, err := reply.Read(s.in, maxReplyText); {
+		case err != nil:
+			return "", err
+		case v.IsError():
+			first = cmp.Or[error](first, reply.Error(v.Bulk))
+		case v.Bulk != nil:
+			last = string(v.Bulk)
+		case v.Len > 0:
+			pending += v.Len
 		}
 	}
-	return first
+	return last, first
 }

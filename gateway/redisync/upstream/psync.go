@@ -66,11 +66,14 @@ func (s *sourceConn) keepAlive(ctx context.Context) {
 
 // snapshot waits for the master's snapshot, passes it to read, and returns the stream that follows it.
 func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest io.Reader, err error) {
-	line, err := readLine(s.in)
+	if err := s.skipKeepalives(); err != nil {
+		return nil, err
+	}
+	line, err := s.in.ReadSlice('\n') // not RESP, because the length may be an end marker and no CRLF follows the file
 	if err != nil {
 		return nil, err
 	}
-	head := string(line)
+	head := strings.TrimRight(string(line), "\r\n")
 	if head[0] != '$' {
 		return nil, fmt.Errorf("expected a snapshot from %s, got %.200q", s.addr, head)
 	}

@@ -1,10 +1,14 @@
 package commandtest
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
+
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Value is a RESP value. Recordings store it in a single-line text form: 12 "bulk" +status -error null [array] ~[set]
@@ -72,59 +76,33 @@ func quoteIfNeeded(s string) string {
 
 // ParseRESP parses data, which must contain exactly one RESP value.
 func ParseRESP(data []byte) (Value, error) {
-	v, rest, err := parseRESP(data)
-	if err == nil && len(rest) > 0 {
+	in := bufio.NewReader(bytes.NewReader(data))
+	v, err := readValue(in, len(data))
+	if rest, _ := io.ReadAll(in); err == nil && len(rest) > 0 {
 		err = fmt.Errorf("%d trailing bytes after the reply", len(rest))
 	}
 	return v, err
 }
 
-func parseRESP(data []byte) (Value, []byte, error) {
-	line, rest, ok := bytes.Cut(data, []byte("\r\n"))
-	if !ok || len(line) == 0 {
-		return Value{}, nil, fmt.Errorf("no reply line in %.40q", data)
+func readValue(in *bufio.Reader, limit int) (Value, error) {
+	head, err := reply.Read(in, limit)
+	switch {
+	case err != nil:
+		return Value{}, err
+	case head.Null():
+		return Value{Kind: '_'}, nil
+	case strings.IndexByte("+-:$*~%", head.Kind) < 0:
+		return Value{}, fmt.Errorf("reply type %q has no text form", head.Kind)
 	}
-	kind, text := line[0], string(line[1:])
-	switch kind {
-	case '+', '-', ':':
-		return Value{Kind: kind, Text: text}, rest, nil
-	case '_':
-		return Value{Kind: '_'}, rest, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		return Value{}, nil, fmt.Errorf("length of %.40q: %w", line, err)
-	}
-	if n < 0 {
-		return Value{Kind: '_'}, rest, nil
-	}
-	switch kind {
-	case '$':
-		if len(rest) < n+2 {
-			return Value{}, nil, fmt.Errorf("bulk string of %d bytes is truncated", n)
-		}
-		return Value{Kind: '$', Text: string(rest[:n])}, rest[n+2:], nil
-	case '*', '~', '%':
-		return parseElems(kind, n, rest)
-	default:
-		return Value{}, nil, fmt.Errorf("unknown reply type %q", kind)
-	}
-}
-
-func parseElems(kind byte, n int, rest []byte) (Value, []byte, error) {
-	if kind == '%' {
-		n *= 2
-	}
-	v := Value{Kind: kind}
-	for range n {
-		elem, after, err := parseRESP(rest)
+	v := Value{Kind: head.Kind, Text: string(head.Bulk)}
+	for range head.Len {
+		elem, err := readValue(in, limit)
 		if err != nil {
-			return Value{}, nil, err
+			return Value{}, err
 		}
 		v.Elems = append(v.Elems, elem)
-		rest = after
 	}
-	return v, rest, nil
+	return v, nil
 }
 
 // ParseText parses the text form of a value.

@@ -90,7 +90,7 @@ func TestTruncatedReplyIsNotCounted(t *testing.T) {
 func TestRejectsInvalidRESP(t *testing.T) {
 	for _, bad := range []string{
 		"HTTP/1.1 400 Bad Request\r\n", "+OK\n", "\r\n", "$-2\r\n", "$x\r\n", "$\r\n", "$99999999999\r\n", "$600000000\r\n",
-		"*-2\r\n", "*99999999999\r\n", "*123456789012\r\n", "$1a\r\n", "_\r\n",
+		"*-2\r\n", "*99999999999\r\n", "*123456789012\r\n", "$1a\r\n", "?1\r\n",
 		"+" + strings.Repeat("a", maxLineBytes),
 	} {
 		var c Counter
