@@ -18,7 +18,7 @@ import (
 func liveCluster(t *testing.T) *target.Started {
 	t.Helper()
 	requireTools(t, "redis-server")
-	c, err := target.StartCluster(context.Background(), "target", "redis-server", 100)
+	c, err := target.StartCluster(context.Background(), "target", "redis-server", 0, 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,8 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	cfg.Addrs = cfg.Addrs[:1] // the other nodes are discovered
 	cfg.SlotAware, cfg.HashTags, cfg.Flush = true, true, true
 	cfg.Workloads = []string{"all", "fill", "idle"}
-	cfg.Peers = []string{PeerRedis, PeerCluster}
+	cfg.Peers = []string{PeerRedis, PeerCluster + "=redis-server"}
+	cfg.PeerReplicas = 1
 	cfg.Rounds = 1
 	cfg.Out = filepath.Join(t.TempDir(), "r.json")
 	stdout, _ := mustRun(t, cfg)
@@ -53,14 +54,14 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	}
 	for _, row := range r.Rows {
 		checkSide(t, row.Workload+" target", &row.Target, 1)
-		if len(row.Peers) != 2 || row.Peers[0].Name != PeerRedis || row.Peers[1].Name != PeerCluster {
+		if len(row.Peers) != 2 || row.Peers[0].Name != c.Version() || row.Peers[1].Name != c.Version()+" cluster" {
 			t.Fatalf("%s: %+v", row.Workload, row.Peers)
 		}
 		for _, p := range row.Peers {
 			checkSide(t, row.Workload+" "+p.Name, &p.Side, 1)
 		}
 	}
-	if !slices.Equal(slices.Sorted(slices.Values(r.Target.PIDs)), slices.Sorted(slices.Values(c.PIDs()))) || !r.Target.SlotAware || len(r.Peers[0].PIDs) != 1 || len(r.Peers[1].PIDs) != 3 {
+	if !slices.Equal(slices.Sorted(slices.Values(r.Target.PIDs)), slices.Sorted(slices.Values(c.PIDs()))) || !r.Target.SlotAware || len(r.Peers[0].PIDs) != 1 || len(r.Peers[1].PIDs) != 6 {
 		t.Errorf("%+v %+v", r.Target, r.Peers)
 	}
 	if len(r.Memory) != 2 || len(r.Memory[1].Peers) != 2 {
@@ -91,12 +92,12 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	stdout = strings.ReplaceAll(stdout, "\n  ", " ") // undo the line wrapping of notes
 	r := readReport(t, cfg.Out)
 	for _, row := range r.Rows {
-		if row.Driver != DriverBuiltin || len(row.Peers) != 1 || row.Peers[0].Name != "peer" {
+		if row.Driver != DriverBuiltin || len(row.Peers) != 1 || row.Peers[0].Name != server.Version+" cluster" {
 			t.Errorf("%+v", row)
 		}
 	}
 	for _, want := range []string{
-		"note: MGET: the keys of each request share a hash tag on the peer, because Redis Cluster",
+		"note: MGET: the keys of each request share a hash tag on the " + server.Version + " cluster, because Redis Cluster",
 		"note: SET used the built-in driver",
 	} {
 		if !strings.Contains(stdout, want) {
@@ -201,6 +202,9 @@ func TestValidateNamesTheClusterFlag(t *testing.T) {
 		"--target-cluster 33":                          func(c *Config) { c.TargetNodes = maxTargetNodes + 1 },
 		`--peer "frob"`:                                func(c *Config) { c.Peers = []string{"frob"} },
 		`--peer "redis": listed more than once`:        func(c *Config) { c.Peers = []string{"redis", "redis"} },
+		`--peer "troupe"`:                              func(c *Config) { c.Peers = []string{"troupe"} },
+		`--peer "redis="`:                              func(c *Config) { c.Peers = []string{"redis="} },
+		"--peer-replicas -1":                           func(c *Config) { c.PeerReplicas = -1 },
 		"--rate -1":                                    func(c *Config) { c.WatchLatency, c.Rate = true, -1 },
 		"--rate requires":                              func(c *Config) { c.Rate = 1 },
 		"cannot be combined with --peer":               func(c *Config) { c.WatchLatency, c.Peers = true, []string{"redis"} },

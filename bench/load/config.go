@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 )
@@ -27,12 +28,24 @@ const (
 	allTypes     = "types" // the per-data-type workloads
 )
 
-// Names of the peers that the target can be compared with.
+// Kinds of peers that the target can be compared with. A peer is written as KIND=PATH, where PATH is its binary. The
+// first two kinds accept any server that takes the options of redis-server, and use defaultPeerBinary without a path.
 const (
-	PeerRedis   = "redis"   // a single redis-server
-	PeerCluster = "cluster" // a three-node Redis Cluster
-	PeerTroupe  = "troupe=" // followed by the path of another Troupe binary
+	PeerRedis   = "redis"   // a single server
+	PeerCluster = "cluster" // a Redis Cluster of three primaries and their replicas
+	PeerTroupe  = "troupe"  // another Troupe binary
+
+	defaultPeerBinary = "redis-server"
 )
+
+// parsePeer splits an element of Config.Peers into its kind and its binary.
+func parsePeer(peer string) (kind, binary string, ok bool) {
+	kind, binary, hasPath := strings.Cut(peer, "=")
+	if !hasPath && kind != PeerTroupe {
+		binary = defaultPeerBinary
+	}
+	return kind, binary, binary != "" && (kind == PeerRedis || kind == PeerCluster || kind == PeerTroupe)
+}
 
 // Limits on the configuration.
 const (
@@ -124,10 +137,10 @@ type Config struct {
 	Flush bool
 	// KeepKeys leaves the run's keys on the target. By default they are deleted at the end.
 	KeepKeys bool
-	// Peers lists the servers to start and compare with the target: PeerRedis, PeerCluster or PeerTroupe.
+	// Peers lists the servers to start and compare with the target, such as "redis" or "cluster=PATH".
 	Peers []string
-	// PeerServer is the redis-server binary.
-	PeerServer string
+	// PeerReplicas is the number of replicas of each primary in a PeerCluster.
+	PeerReplicas int
 
 	// FillKeys is the number of 16-byte keys that "fill" writes, and FillValueSize is the size of their values in
 	// bytes.
@@ -169,7 +182,7 @@ func DefaultConfig() Config {
 		Duration:       500 * time.Millisecond,
 		Driver:         DriverBuiltin,
 		RedisBenchmark: "redis-benchmark",
-		PeerServer:     "redis-server",
+		PeerReplicas:   topology.DefaultReplicationFactor - 1,
 		FillKeys:       1_000_000,
 		FillValueSize:  32,
 		IdleClients:    5000, // half the default maxclients
@@ -221,9 +234,12 @@ func (c *Config) validateTarget() error {
 
 func (c *Config) validatePeers() error {
 	var errs []error
+	if limit := topology.MaxReplicationFactor - 1; c.PeerReplicas < 0 || c.PeerReplicas > limit {
+		errs = append(errs, fmt.Errorf("--peer-replicas %d: must be between 0 and %d", c.PeerReplicas, limit))
+	}
 	for i, name := range c.Peers {
-		if name != PeerRedis && name != PeerCluster && (!strings.HasPrefix(name, PeerTroupe) || name == PeerTroupe) {
-			errs = append(errs, fmt.Errorf("--peer %q: expected %s, %s, %sPATH for another Troupe binary, or a comma-separated list of these", name, PeerRedis, PeerCluster, PeerTroupe))
+		if _, _, ok := parsePeer(name); !ok {
+			errs = append(errs, fmt.Errorf("--peer %q: expected redis[=PATH], cluster[=PATH] or troupe=PATH", name))
 		}
 		if slices.Contains(c.Peers[:i], name) {
 			errs = append(errs, fmt.Errorf("--peer %q: listed more than once", name))

@@ -60,6 +60,7 @@ func tiny(addr string) Config {
 	c.Rounds, c.Warmup, c.Requests = 2, 0, 100
 	c.Pipelines = []int{1, 16}
 	c.FillKeys, c.IdleClients = 200, 5
+	c.PeerReplicas = 0
 	c.IdleDuration, c.Settle = time.Millisecond, time.Millisecond
 	return c
 }
@@ -113,7 +114,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 	}
 	for _, row := range r.Rows {
 		checkSide(t, row.Workload+" target", &row.Target, 2)
-		if len(row.Peers) != 1 || row.Peers[0].Name != "peer" {
+		if len(row.Peers) != 1 || row.Peers[0].Name != server.Version {
 			t.Fatalf("%s: peers %+v", row.Workload, row.Peers)
 		}
 		checkSide(t, row.Workload+" peer", &row.Peers[0].Side, 2)
@@ -337,7 +338,7 @@ func TestRunErrorsSayWhatToDo(t *testing.T) {
 		want   string
 	}{
 		"no server":                {func(c *Config) { c.Addrs = []string{"127.0.0.1:1"} }, "cannot connect to 127.0.0.1:1; start a server"},
-		"no redis-server":          {func(c *Config) { c.Peers, c.PeerServer = []string{PeerRedis}, "no-such-server" }, "install redis-server (apt-get install redis-server) or omit --peer"},
+		"no redis-server":          {func(c *Config) { c.Peers = []string{"redis=no-such-server"} }, "install redis-server (apt-get install redis-server) or omit --peer"},
 		"no redis-benchmark":       {func(c *Config) { c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark" }, "use --driver builtin"},
 		"missing output directory": {func(c *Config) { c.Out = "/no/such/dir/r.json" }, "--out /no/such/dir/r.json cannot be written"},
 		"bad value":                {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},

@@ -17,7 +17,7 @@ import (
 
 // fill writes FillKeys keys to each side and measures its memory.
 func (r *run) fill(ctx context.Context) error {
-	if err := r.flush(); err != nil {
+	if err := r.flush(ctx); err != nil {
 		return err
 	}
 	shape := r.cfg.shape()
@@ -84,7 +84,7 @@ func checkKeyCount(before, after []int64, want int64) error {
 // idle opens IdleClients connections to each side, sends one PING on each, and measures the memory and CPU that they
 // use while idle.
 func (r *run) idle(ctx context.Context) error {
-	if err := r.flush(); err != nil {
+	if err := r.flush(ctx); err != nil {
 		return err
 	}
 	return r.measureMemory(MemoryIdle, r.cfg.IdleClients, func(s *side, label string) (report.Footprint, error) {

@@ -24,7 +24,7 @@ const (
 
 // workload runs one workload at every pipeline depth.
 func (r *run) workload(ctx context.Context, w workload.Workload) error {
-	if err := r.flush(); err != nil {
+	if err := r.flush(ctx); err != nil {
 		return err
 	}
 	for _, s := range r.sides {
@@ -52,8 +52,10 @@ func (r *run) prefill(ctx context.Context, s *side, w workload.Workload) error {
 	}
 	label := fmt.Sprintf("%s: prefilling the %s", w.Name, s.Name)
 	err = r.progress.during(label, func() error {
-		_, err := drive.Builtin{}.Prefill(ctx, job, *fill)
-		return err
+		if _, err := (drive.Builtin{}).Prefill(ctx, job, *fill); err != nil {
+			return err
+		}
+		return s.waitForReplicas(ctx)
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", label, err)
@@ -205,6 +207,9 @@ func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, 
 			return err
 		}
 		own = target.OwnCPU() - ownBefore
+		if err := s.waitForReplicas(ctx); err != nil {
+			return err
+		}
 		after, err := s.Meter()
 		cpu = s.CPU(before, after)
 		return err

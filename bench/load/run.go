@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/report"
@@ -61,9 +60,8 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 type run struct {
 	cfg      Config
 	progress *progress
-	sides    []*side           // the target comes first
-	started  []*target.Started // the sides that this run started
-	sent     []sentCommand     // commands sent to the target
+	sides    []*side       // the target comes first
+	sent     []sentCommand // commands sent to the target
 	stdout   io.Writer
 	report   report.Report
 }
@@ -71,22 +69,29 @@ type run struct {
 // side is one store under load, together with the way its clients address it.
 type side struct {
 	*target.Group
+	started   *target.Started // nil unless this run started the servers
 	slotAware bool
 	hashTags  bool
 }
 
+// waitForReplicas waits until the asynchronous replicas that this run started have caught up.
+func (s *side) waitForReplicas(ctx context.Context) error {
+	if s.started == nil {
+		return nil
+	}
+	return s.started.WaitForReplicas(ctx)
+}
+
 func (r *run) attach(ctx context.Context) error {
 	c := r.cfg
-	t, err := r.attachTarget(ctx)
-	if err != nil {
+	if err := r.attachTarget(ctx); err != nil {
 		return err
 	}
-	r.sides = []*side{{Group: t, slotAware: c.SlotAware, hashTags: c.HashTags}}
-	if err := requireEmpty(t, c.Flush); err != nil {
+	if err := requireEmpty(r.sides[0].Group, c.Flush); err != nil {
 		return err
 	}
-	for _, kind := range c.Peers {
-		if err := r.startPeer(ctx, kind); err != nil {
+	for _, peer := range c.Peers {
+		if err := r.startPeer(ctx, peer); err != nil {
 			return err
 		}
 	}
@@ -108,57 +113,68 @@ func (r *run) attach(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) attachTarget(ctx context.Context) (*target.Group, error) {
+// attachTarget adds the target as the first side, and starts it if the configuration says so.
+func (r *run) attachTarget(ctx context.Context) (err error) {
 	c := r.cfg
+	s := &side{slotAware: c.SlotAware, hashTags: c.HashTags}
 	if c.TargetNodes > 0 {
-		s, err := target.StartNodes(ctx, "target", c.Launch, c.TargetNodes)
-		if err != nil {
-			return nil, err
+		if s.started, err = target.StartNodes(ctx, "target", c.Launch, c.TargetNodes); err != nil {
+			return err
 		}
-		r.started = append(r.started, s)
-		return s.Group, nil
+		s.Group = s.started.Group
+	} else {
+		var endpoints []target.Endpoint
+		for _, addr := range c.Addrs {
+			endpoints = append(endpoints, target.Endpoint{Addr: addr, Username: c.Username, Password: c.Password})
+		}
+		if s.Group, err = target.AttachGroup(ctx, "target", endpoints, c.TargetPID); err != nil {
+			return err
+		}
 	}
-	var endpoints []target.Endpoint
-	for _, addr := range c.Addrs {
-		endpoints = append(endpoints, target.Endpoint{Addr: addr, Username: c.Username, Password: c.Password})
-	}
-	return target.AttachGroup(ctx, "target", endpoints, c.TargetPID)
-}
-
-// startPeer starts one peer. If it is the only one, it is named "peer".
-func (r *run) startPeer(ctx context.Context, kind string) error {
-	if path, ok := strings.CutPrefix(kind, PeerTroupe); ok {
-		return r.startTroupe(ctx, path)
-	}
-	name, start := kind, target.StartPeer
-	if len(r.cfg.Peers) == 1 {
-		name = "peer"
-	}
-	cluster := kind == PeerCluster
-	if cluster {
-		start = target.StartCluster
-	}
-	p, err := start(ctx, name, r.cfg.PeerServer, max(r.cfg.Clients, r.cfg.IdleClients)+spareClients)
-	if err != nil {
-		return err
-	}
-	r.started = append(r.started, p)
-	r.sides = append(r.sides, &side{Group: p.Group, slotAware: cluster, hashTags: cluster || r.cfg.HashTags})
+	r.sides = []*side{s}
 	return nil
 }
 
-// startTroupe starts another Troupe binary as a peer, with the same number of nodes and the same client options as the
-// target. The peer is named after the binary.
-func (r *run) startTroupe(ctx context.Context, path string) error {
-	launch := r.cfg.Launch
-	launch.Program = path
-	p, err := target.StartNodes(ctx, filepath.Base(path), launch, max(1, r.cfg.TargetNodes))
-	if err != nil {
-		return fmt.Errorf("--peer %s%s: %w", PeerTroupe, path, err)
+// startPeer starts one peer and names it after its product and version. A Troupe peer gets the same number of nodes and
+// the same client options as the target, and is named after its binary, because two builds often share a version.
+func (r *run) startPeer(ctx context.Context, peer string) (err error) {
+	c := r.cfg
+	kind, binary, _ := parsePeer(peer)
+	maxClients := max(c.Clients, c.IdleClients) + spareClients
+	s := &side{hashTags: c.HashTags}
+	switch kind {
+	case PeerRedis:
+		s.started, err = target.StartPeer(ctx, peer, binary, maxClients)
+	case PeerCluster:
+		s.slotAware, s.hashTags = true, true
+		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients)
+	case PeerTroupe:
+		s.slotAware, c.Launch.Program = c.SlotAware, binary
+		s.started, err = target.StartNodes(ctx, peer, c.Launch, max(1, c.TargetNodes))
 	}
-	r.started = append(r.started, p)
-	r.sides = append(r.sides, &side{Group: p.Group, slotAware: r.cfg.SlotAware, hashTags: r.cfg.HashTags})
+	if err != nil {
+		return fmt.Errorf("starting peer %s: %w", peer, err)
+	}
+	s.Group = s.started.Group
+	name := s.Version()
+	switch kind {
+	case PeerCluster:
+		name += " cluster"
+	case PeerTroupe:
+		name = filepath.Base(binary)
+	}
+	s.Name = r.uniqueName(name)
+	r.sides = append(r.sides, s)
 	return nil
+}
+
+// uniqueName returns name, with a number appended if a side already has that name.
+func (r *run) uniqueName(name string) string {
+	unique := name
+	for n := 2; slices.ContainsFunc(r.sides, func(s *side) bool { return s.Name == unique }); n++ {
+		unique = fmt.Sprintf("%s #%d", name, n)
+	}
+	return unique
 }
 
 // requireEmpty returns an error if the target holds keys and flush is not set, so that benchmark keys are never mixed
@@ -178,9 +194,14 @@ func requireEmpty(t *target.Group, flush bool) error {
 }
 
 func describe(s *side) report.Server {
-	return report.Server{
-		Name: s.Name, Addr: s.Addr(), Version: s.Version(), PIDs: s.PIDs(), CPUSource: s.Source(), SlotAware: s.slotAware,
+	server := report.Server{
+		Name: s.Name, Addr: s.Addr(), Version: s.Version(),
+		PIDs: s.PIDs(), CPUSource: s.Source(), SlotAware: s.slotAware,
 	}
+	if s.started != nil {
+		server.Replicas = s.started.Replicas
+	}
+	return server
 }
 
 // redacted returns the configuration without the password, for the report.
@@ -193,12 +214,13 @@ func (c Config) redacted() Config {
 
 // detach undoes attach, even if attach failed partway.
 func (r *run) detach() error {
-	for _, s := range r.sides {
-		s.Close()
-	}
 	var errs []error
-	for _, s := range r.started {
-		errs = append(errs, s.Stop())
+	for _, s := range r.sides {
+		if s.started == nil {
+			s.Close()
+		} else {
+			errs = append(errs, s.started.Stop())
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -244,12 +266,15 @@ func (r *run) note(format string, args ...any) {
 }
 
 // flush empties all sides if Config.Flush is set.
-func (r *run) flush() error {
+func (r *run) flush(ctx context.Context) error {
 	if !r.cfg.Flush {
 		return nil
 	}
 	for _, s := range r.sides {
 		if err := s.Flush(); err != nil {
+			return err
+		}
+		if err := s.waitForReplicas(ctx); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ var defaultWatchWorkloads = []string{"GET", "SET"}
 
 // watch runs a steady load against the target and reports every second.
 func (r *run) watch(ctx context.Context) error {
-	if err := r.flush(); err != nil {
+	if err := r.flush(ctx); err != nil {
 		return err
 	}
 	steady, err := r.prepareSteady(ctx)

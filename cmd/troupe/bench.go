@@ -17,6 +17,23 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
+const benchHelp = `Benchmarks the server at --host and --port, or the cluster at --addrs. The target
+can be Troupe, Redis or any other RESP server. The report shows throughput,
+latency, CPU per command and memory, summed across all servers of a cluster.
+A default run takes a minute or two and shows the time remaining.
+
+--peer starts a redis-server on this machine and benchmarks it in alternating
+rounds with the target. --peer redis=PATH starts that binary instead, such as
+another Redis version or valkey-server. --peer cluster or cluster=PATH starts a
+Redis Cluster of three primaries with --peer-replicas replicas each, and
+--peer troupe=PATH starts another Troupe binary. Separate several peers with
+commas.
+
+--watch-latency instead sends a steady load and prints latency and errors every
+second, for observing a cluster during a failover or a rebalance.
+
+The server must be empty. The benchmark writes keys and deletes them at the end.`
+
 func benchCommand() *cobra.Command {
 	cfg := load.DefaultConfig()
 	host, port := "127.0.0.1", 6379
@@ -24,10 +41,11 @@ func benchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Benchmark a server or cluster, optionally against Redis",
-		Long:  "Benchmarks the server at --host and --port, or the cluster at --addrs. The target\ncan be Troupe, Redis or any other RESP server. The report shows throughput,\nlatency, CPU per command and memory, summed across all servers of a cluster.\nA default run takes a minute or two and shows the time remaining.\n\n--peer starts a redis-server on this machine and benchmarks it in alternating\nrounds with the target. --peer cluster starts a three-node Redis Cluster, and\n--peer troupe=PATH starts another Troupe binary. Separate several peers with commas.\n\n--watch-latency instead sends a steady load and prints latency and errors every\nsecond, for observing a cluster during a failover or a rebalance.\n\nThe server must be empty. The benchmark writes keys and deletes them at the end.",
+		Long:  benchHelp,
 		Example: "  troupe bench --port 6379 --peer\n" +
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
-			"  troupe bench --target-cluster 3 --peer redis,cluster --workloads GET,MGET\n" +
+			"  troupe bench --target-cluster 1 --peer redis,redis=valkey-server\n" +
+			"  troupe bench --target-cluster 3 --slot-aware --hash-tags --peer cluster\n" +
 			"  troupe bench --watch-latency --rate 5000 --duration 60s --chart latency.html",
 		Args: func(cmd *cobra.Command, args []string) error { return parsePeerArgs(cmd.Flags(), &cfg, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -139,10 +157,12 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.Var(peerList{&cfg.Peers}, "peer", "comma-separated `servers` to compare with: redis (the default), cluster or troupe=PATH")
+	f.Var(peerList{&cfg.Peers}, "peer",
+		"comma-separated `servers` to compare with: redis[=PATH] (the default), cluster[=PATH] or troupe=PATH")
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
-	f.StringVar(&cfg.PeerServer, "peer-server", cfg.PeerServer, "`path` of the redis-server binary")
-	setSection(f, "Comparison", "peer", "peer-server")
+	f.IntVar(&cfg.PeerReplicas, "peer-replicas", cfg.PeerReplicas,
+		"`number` of replicas of each primary in a cluster peer")
+	setSection(f, "Comparison", "peer", "peer-replicas")
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {

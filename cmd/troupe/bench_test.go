@@ -24,18 +24,19 @@ func parsePeers(line string) ([]string, error) {
 
 func TestPeerFlagSyntax(t *testing.T) {
 	for line, want := range map[string][]string{
-		"":                                    nil,
-		"--peer":                              {"redis"},
-		"--port 7 --peer":                     {"redis"},
-		"--peer --port 7":                     {"redis"},
-		"--peer cluster":                      {"cluster"},
-		"--peer cluster --port 7":             {"cluster"},
-		"--port 7 --peer redis,cluster":       {"redis", "cluster"},
-		"--peer=cluster":                      {"cluster"},
-		"--peer=redis,cluster --port 7":       {"redis", "cluster"},
-		"--peer=true":                         {"redis"},
-		"--peer=false":                        nil,
-		"--peer --peer-server /no/such/redis": {"redis"},
+		"":                              nil,
+		"--peer":                        {"redis"},
+		"--port 7 --peer":               {"redis"},
+		"--peer --port 7":               {"redis"},
+		"--peer cluster":                {"cluster"},
+		"--peer cluster --port 7":       {"cluster"},
+		"--port 7 --peer redis,cluster": {"redis", "cluster"},
+		"--peer=cluster":                {"cluster"},
+		"--peer=redis,cluster --port 7": {"redis", "cluster"},
+		"--peer=true":                   {"redis"},
+		"--peer=false":                  nil,
+		"--peer --peer-replicas 2":      {"redis"},
+		"--peer redis=/a,cluster=/b":    {"redis=/a", "cluster=/b"},
 	} {
 		if got, err := parsePeers(line); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %q, %v", line, got, err)

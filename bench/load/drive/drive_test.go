@@ -132,7 +132,7 @@ func TestBadServersFailTheRound(t *testing.T) {
 		"error":        {func([]string) string { return "-OOM no room\r\n" }, "OOM no room"},
 		"nested error": {func([]string) string { return "*2\r\n+OK\r\n-WRONGTYPE x\r\n" }, "WRONGTYPE"},
 		"disconnect":   {func([]string) string { return resptest.HangUp }, "the server"},
-		"no RESP":      {func([]string) string { return "HTTP/1.1 400\r\n" }, "not a RESP2 reply"},
+		"no RESP":      {func([]string) string { return "HTTP/1.1 400\r\n" }, "not a RESP reply"},
 		"too many":     {func([]string) string { return "+OK\r\n+OK\r\n" }, "were expected"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -98,7 +98,7 @@ func (r *Report) layout() chart {
 			c.Subtitle += ", medians; ratios are target / peer"
 			c.addLegend("target", strings.TrimSpace(r.Target.Name+" "+r.Target.Version))
 		}
-		c.addLegend(peerClass(i), strings.TrimSpace(p.Name+" "+p.Version))
+		c.addLegend(peerClass(i), p.label())
 	}
 	rowHeight := float64(chartRowGap + chartBarHeight*(1+len(r.Peers)))
 	for i, row := range r.Rows {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -42,6 +43,15 @@ type Server struct {
 	PIDs      []int  `json:"pids,omitempty"` // processes whose CPU and memory are summed
 	CPUSource string `json:"cpu_source"`     // kernel, info or none
 	SlotAware bool   `json:"slot_aware,omitempty"`
+	Replicas  int    `json:"replicas,omitempty"` // per primary; known only for a cluster that the run started
+}
+
+// label returns the server's name, followed by its version unless the name includes it.
+func (s Server) label() string {
+	if strings.Contains(s.Name, s.Version) {
+		return s.Name
+	}
+	return s.Name + " " + s.Version
 }
 
 // Round holds the measurements of one round on one side.

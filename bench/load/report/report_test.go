@@ -137,7 +137,7 @@ func TestTableWithTwoPeers(t *testing.T) {
 	}
 	for _, want := range []string{
 		"target  127.0.0.1:7000", "cluster a:1,b:2, pid 1,2, slot-aware clients",
-		"target / redis\n", "target / cluster\n", "GET       1    200    20.0    2.00    400    40.0    2.00   0.50  0.50  1.00\n", "1000  cluster ",
+		" redis  ", " cluster  ", "GET       1    200    20.0    2.00    400    40.0    2.00   0.50  0.50  1.00\n", "1000  cluster ",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, b.String())

@@ -66,7 +66,7 @@ const tableLegend = "P: pipeline depth. Values are medians.\n"
 
 func (s Server) line() string {
 	line := s.Addr
-	if s.Version != "" {
+	if !strings.Contains(s.Name, s.Version) {
 		line += ", " + s.Version
 	}
 	for i, pid := range s.PIDs {
@@ -76,6 +76,9 @@ func (s Server) line() string {
 			line += ","
 		}
 		line += fmt.Sprint(pid)
+	}
+	if s.Replicas > 0 {
+		line += fmt.Sprint(", replication factor ", 1+s.Replicas)
 	}
 	if s.SlotAware {
 		line += ", slot-aware clients"
@@ -126,7 +129,7 @@ func (r *Report) comparisonTable(peer int) string {
 	name := r.Peers[peer].Name
 	var b strings.Builder
 	at := 0
-	for i, title := range []string{r.Target.Name, name, r.Target.Name + " / " + name} {
+	for i, title := range []string{r.Target.Name, name, r.Target.Name + " / peer"} {
 		end := columnEnd(head, 2+3*(i+1)) // right-align the title with its last column
 		title = strings.TrimSpace(title)
 		pad := max(end-at-utf8.RuneCountInString(title), 1)

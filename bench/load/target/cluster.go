@@ -13,58 +13,116 @@ import (
 )
 
 const (
-	// clusterNodes is the size of the Redis Cluster that StartCluster starts.
-	clusterNodes = 3
+	// clusterPrimaries is the number of primaries that StartCluster starts.
+	clusterPrimaries = 3
 	// clusterStartTimeout is how long the nodes have to discover each other, which takes a few one-second gossip
 	// rounds.
 	clusterStartTimeout = 30 * time.Second
 )
 
-// StartCluster starts a three-node Redis Cluster without replicas or persistence on free loopback ports. Like
-// `redis-cli --cluster create`, it assigns the slots, introduces the nodes to each other, and waits until every node
-// reports that the cluster is ready.
-func StartCluster(ctx context.Context, name, binary string, maxClients int) (*Started, error) {
+// StartCluster starts a Redis Cluster of three primaries without persistence, on free loopback ports, and gives each
+// primary the given number of replicas. It returns once every node reports that the cluster is ready and every replica
+// is in sync. Only the primaries receive load, but all processes are measured.
+func StartCluster(ctx context.Context, name, binary string, replicas, maxClients int) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
 		return nil, err
 	}
-	s := &Started{}
-	if err := s.startRedis(path, clusterNodes, maxClients, true); err != nil {
+	s := &Started{Replicas: replicas}
+	if err := s.startRedis(path, clusterPrimaries*(1+replicas), maxClients, true); err != nil {
 		return nil, err
 	}
-	if err := s.formCluster(ctx); err != nil {
-		return nil, errors.Join(err, s.Stop())
-	}
-	if err := s.attach(ctx, name); err != nil {
+	if err := s.formCluster(ctx, name); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
 }
 
-// formCluster joins the nodes into one cluster.
-func (s *Started) formCluster(ctx context.Context) error {
-	first := s.programs[0]
+// formCluster joins the processes into one cluster and attaches to it. The first processes become the primaries.
+func (s *Started) formCluster(ctx context.Context, name string) error {
 	for i, p := range s.programs {
 		if err := p.waitForPing(ctx); err != nil {
 			return err
 		}
-		add := []string{"CLUSTER", "ADDSLOTS"}
-		for n := slot.Count * i / clusterNodes; n < slot.Count*(i+1)/clusterNodes; n++ {
-			add = append(add, strconv.Itoa(n))
-		}
-		commands := [][]string{add, {"CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i + 1)}}
-		if i > 0 {
-			host, port, err := net.SplitHostPort(first.addr)
-			if err != nil {
-				return fmt.Errorf("address %q: %w", first.addr, err)
+		var commands [][]string
+		if i < clusterPrimaries {
+			add := []string{"CLUSTER", "ADDSLOTS"}
+			for n := slot.Count * i / clusterPrimaries; n < slot.Count*(i+1)/clusterPrimaries; n++ {
+				add = append(add, strconv.Itoa(n))
 			}
-			commands = append(commands, []string{"CLUSTER", "MEET", host, port, first.busPort})
+			commands = [][]string{add, {"CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i + 1)}}
+		}
+		for _, other := range s.programs[:i] { // introducing every pair is much faster than waiting for gossip
+			host, port, err := net.SplitHostPort(other.addr)
+			if err != nil {
+				return fmt.Errorf("address %q: %w", other.addr, err)
+			}
+			commands = append(commands, []string{"CLUSTER", "MEET", host, port, other.busPort})
 		}
 		if err := p.runCommands(ctx, commands); err != nil {
 			return err
 		}
 	}
-	return s.waitForAgreement(ctx, clusterNodes, clusterStartTimeout)
+	if err := s.waitForAgreement(ctx, clusterPrimaries, clusterStartTimeout); err != nil {
+		return err
+	}
+	for i, p := range s.programs[clusterPrimaries:] {
+		if err := p.replicate(ctx, s.programs[i%clusterPrimaries]); err != nil {
+			return err
+		}
+	}
+	if err := s.attach(ctx, name); err != nil {
+		return err
+	}
+	s.Endpoints = s.Endpoints[:clusterPrimaries]
+	return s.WaitForReplicas(ctx)
+}
+
+// replicate makes p a replica of primary, which it must already know.
+func (p *program) replicate(ctx context.Context, primary *program) error {
+	c, err := Endpoint{Addr: primary.addr}.control(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.conn.Close()
+	id, err := c.do("CLUSTER", "MYID")
+	if err != nil {
+		return fmt.Errorf("CLUSTER MYID at %s: %w", primary.addr, err)
+	}
+	return p.runCommands(ctx, [][]string{{"CLUSTER", "REPLICATE", id}})
+}
+
+// WaitForReplicas waits until every asynchronous replica has applied all that its primary has written so far. A round
+// that ended earlier would leave part of its replication work uncounted, and would slow down the next round.
+func (s *Started) WaitForReplicas(ctx context.Context) error {
+	for i, replica := range s.Servers {
+		if !replica.replica {
+			continue
+		}
+		primary, err := s.Servers[i%clusterPrimaries].info("replication")
+		if err != nil {
+			return err
+		}
+		err = s.programs[i].await(ctx, clusterStartTimeout, func(context.Context) error {
+			info, err := replica.info("replication")
+			if err != nil {
+				return err
+			}
+			applied, errApplied := strconv.ParseInt(info["slave_repl_offset"], 10, 64)
+			written, errWritten := strconv.ParseInt(primary["master_repl_offset"], 10, 64)
+			if err := errors.Join(errApplied, errWritten); err != nil {
+				return fmt.Errorf("replication offsets in INFO: %w", err)
+			}
+			if info["master_link_status"] != "up" || applied < written {
+				return fmt.Errorf("replica %s is not in sync with its primary", replica.Addr)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // waitForAgreement waits until every process reports cluster_state:ok and a slot map with the given number of

@@ -30,7 +30,7 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 	g := &Group{Name: name, Endpoints: endpoints}
 	var others []string
 	for _, e := range endpoints {
-		s, err := Attach(ctx, name, e, pid)
+		s, err := Attach(ctx, e, pid)
 		if err == nil {
 			var members []string
 			members, err = s.members()
@@ -50,7 +50,7 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 		if g.contains(addr) {
 			continue
 		}
-		s, err := Attach(ctx, name, e, 0)
+		s, err := Attach(ctx, e, 0)
 		if err != nil {
 			g.Unreachable = append(g.Unreachable, addr)
 			continue

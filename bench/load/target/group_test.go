@@ -181,15 +181,15 @@ func TestControlRepliesAreBounded(t *testing.T) {
 	}
 }
 
-// StartCluster forms a real Redis Cluster whose slots and members can be discovered, and Stop removes it.
+// StartCluster forms a real Redis Cluster with replicas whose members can be discovered, and Stop removes it.
 func TestClusterLifecycle(t *testing.T) {
 	requireRedis(t)
 	ctx := context.Background()
-	c, err := StartCluster(ctx, "cluster", "redis-server", 50)
+	c, err := StartCluster(ctx, "cluster", "redis-server", 1, 50)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.PIDs()) != 3 || len(c.Endpoints) != 3 || c.Source() != SourceKernel {
+	if len(c.PIDs()) != 6 || len(c.Endpoints) != 3 || c.Source() != SourceKernel {
 		t.Errorf("%+v", c.Group)
 	}
 	m, err := c.Slots(ctx)
@@ -201,8 +201,28 @@ func TestClusterLifecycle(t *testing.T) {
 			t.Errorf("node %d owns %d slots", i, n)
 		}
 	}
+	written := 0
+	for _, s := range c.Servers {
+		if _, err := s.control.do("SET", "key", "value"); err == nil {
+			written++
+		}
+	}
+	if err := c.WaitForReplicas(ctx); err != nil || written != 1 {
+		t.Fatalf("%d nodes accepted the write; %v", written, err)
+	}
+	var stored int64
+	for _, s := range c.Servers {
+		n, err := s.Keys()
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored += n
+	}
+	if stored != 2 {
+		t.Errorf("%d nodes store the key, want its primary and one replica", stored)
+	}
 	one := group(t, c.Endpoints[:1])
-	if len(one.Servers) != 3 || len(one.Unreachable) > 0 {
+	if len(one.Servers) != 6 || len(one.Unreachable) > 0 {
 		t.Errorf("discovered %d servers from one node; unreachable: %q", len(one.Servers), one.Unreachable)
 	}
 	if err := c.Stop(); err != nil {

@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +23,7 @@ type Launch struct {
 const nodeStartTimeout = 30 * time.Second
 
 // StartNodes starts a cluster of n nodes on free loopback ports. It attaches to the cluster once every node serves
-// slots and all nodes agree on the slot map.
+// slots, all nodes agree on the slot map and all replicas are in sync.
 func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, error) {
 	const portsEach = 4
 	ports, err := freePorts(portsEach * n)
@@ -50,7 +51,36 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 	if err := s.attach(ctx, name); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
+	if err := s.waitForReplicationFactor(ctx); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
 	return s, nil
+}
+
+// waitForReplicationFactor waits until every shard has as many in-sync replicas as the configuration asks for, because
+// writes are cheaper until then. It does nothing for a program without a replication-factor setting.
+func (s *Started) waitForReplicationFactor(ctx context.Context) error {
+	control := s.Servers[0].control
+	setting, err := control.doNested("CONFIG", "GET", "replication-factor")
+	if isErrorReply(err) || err == nil && len(setting.Elems) != 2 {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	factor, err := strconv.Atoi(string(setting.Elems[1].Text))
+	if err != nil {
+		return fmt.Errorf("replication-factor: %w", err)
+	}
+	s.Replicas = min(factor, len(s.programs)) - 1
+	want := strconv.Itoa(s.Replicas)
+	return s.programs[0].await(ctx, nodeStartTimeout, func(context.Context) error {
+		got, err := control.do("WAIT", want, "100")
+		if err == nil && got != want {
+			err = fmt.Errorf("%s of %s replicas are in sync", got, want)
+		}
+		return err
+	})
 }
 
 // slotStablePeriod is how long the slot map must stay unchanged to count as final. Empty shards move at a rate of many

@@ -11,6 +11,9 @@ import (
 // Started is a group of servers that this process started.
 type Started struct {
 	*Group
+	// Replicas is the number of replicas that each primary has.
+	Replicas int
+
 	programs []*program
 }
 
@@ -36,8 +39,8 @@ func (s *Started) attach(ctx context.Context, name string) error {
 	return err
 }
 
-// StartPeer starts binary as a redis-server without persistence, on a free loopback port and in its own temporary
-// directory, and attaches to it.
+// StartPeer starts binary, which must accept the options of redis-server, and attaches to it. The server runs without
+// persistence, on a free loopback port and in its own temporary directory.
 func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
@@ -56,7 +59,8 @@ func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Start
 func findRedis(binary string) (string, error) {
 	path, err := exec.LookPath(binary)
 	if err != nil {
-		return "", fmt.Errorf("--peer needs %s; install redis-server (apt-get install redis-server) or omit --peer (%w)", binary, err)
+		return "", fmt.Errorf("--peer needs %s; check the path, "+
+			"install redis-server (apt-get install redis-server) or omit --peer (%w)", binary, err)
 	}
 	return path, nil
 }
@@ -76,7 +80,7 @@ func (s *Started) startRedis(path string, n, maxClients int, cluster bool) error
 		args := []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir,
 			"--save", "", "--appendonly", "no", "--daemonize", "no", "--maxclients", strconv.Itoa(maxClients)}
 		if cluster {
-			args = append(args, "--cluster-enabled", "yes", "--cluster-port", bus)
+			args = append(args, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0")
 		}
 		p, err := start("peer", loopback(port), dir, path, args...)
 		if err != nil {

@@ -21,7 +21,6 @@ const (
 // Server is a server under load, with the means to measure it.
 type Server struct {
 	Endpoint
-	Role    string // "target" or the name of a peer
 	Version string // product and version, such as "redis 7.0.15"
 	PID     int    // 0 unless the process is on this machine
 	Source  string // one of the Source constants
@@ -33,12 +32,12 @@ type Server struct {
 }
 
 // Attach connects to the server at e. If pid is 0, it detects the process ID.
-func Attach(ctx context.Context, role string, e Endpoint, pid int) (*Server, error) {
+func Attach(ctx context.Context, e Endpoint, pid int) (*Server, error) {
 	control, err := e.control(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Endpoint: e, Role: role, control: control}
+	s := &Server{Endpoint: e, control: control}
 	if err := s.identify(pid); err != nil {
 		s.Close()
 		return nil, err
@@ -65,6 +64,9 @@ func (s *Server) identify(pid int) error {
 		return err
 	}
 	s.Version = strings.TrimSpace("redis " + info["redis_version"])
+	if product := info["server_name"]; info[product+"_version"] != "" { // a fork's redis_version is not its own
+		s.Version = product + " " + info[product+"_version"]
+	}
 	if v := info["troupe_version"]; v != "" {
 		s.Version = troupeVersion + v
 	}
@@ -100,9 +102,9 @@ func procOf(pid int) process {
 	return process{dir: filepath.Join("/proc", strconv.Itoa(pid))}
 }
 
-// info returns the fields of every INFO section.
-func (s *Server) info() (map[string]string, error) {
-	text, err := s.control.do("INFO")
+// info returns the fields of the given INFO sections, or of the default ones.
+func (s *Server) info(sections ...string) (map[string]string, error) {
+	text, err := s.control.do(append([]string{"INFO"}, sections...)...)
 	if err != nil {
 		return nil, fmt.Errorf("INFO at %s: %w", s.Addr, err)
 	}

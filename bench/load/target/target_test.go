@@ -43,7 +43,7 @@ func infoServer(t *testing.T, info string) *resptest.Server {
 
 func attach(t *testing.T, addr string, pid int) *Server {
 	t.Helper()
-	s, err := Attach(context.Background(), "target", Endpoint{Addr: addr}, pid)
+	s, err := Attach(context.Background(), Endpoint{Addr: addr}, pid)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,6 +136,13 @@ func TestOwnProcessIsFound(t *testing.T) {
 	}
 }
 
+func TestForkIsLabelledWithItsOwnVersion(t *testing.T) {
+	server := infoServer(t, "redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:9.1.0\r\n")
+	if got := attach(t, server.Addr, 0).Version; got != "valkey 9.1.0" {
+		t.Errorf("got version %q", got)
+	}
+}
+
 func TestServerWithEmptyInfo(t *testing.T) {
 	s := attach(t, infoServer(t, "").Addr, 0)
 	m, err := s.Meter()
@@ -164,7 +171,7 @@ func TestAttachErrors(t *testing.T) {
 		"shut":     {Endpoint{Addr: shut.Addr}, 0, "requires a password; set --pass"},
 		"pid":      {Endpoint{Addr: infoServer(t, "").Addr}, 1 << 30, "--target-pid"},
 	} {
-		_, err := Attach(context.Background(), "target", c.endpoint, c.pid)
+		_, err := Attach(context.Background(), c.endpoint, c.pid)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
