@@ -150,7 +150,7 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients)
 	case PeerTroupe:
 		s.slotAware, c.Launch.Program = c.SlotAware, binary
-		s.started, err = target.StartNodes(ctx, peer, c.Launch, max(1, c.TargetNodes))
+		s.started, err = target.StartNodes(ctx, peer, c.Launch, len(r.sides[0].Servers))
 	}
 	if err != nil {
 		return fmt.Errorf("starting peer %s: %w", peer, err)
