@@ -12,12 +12,13 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 // liveCluster starts a Redis Cluster to act as the target.
 func liveCluster(t *testing.T) *target.Started {
 	t.Helper()
-	requireTools(t, "redis-server")
+	redistest.Program(t, "redis-server")
 	c, err := target.StartCluster(context.Background(), "target", "redis-server", 0, 100)
 	if err != nil {
 		t.Fatal(err)

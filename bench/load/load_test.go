@@ -9,7 +9,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,26 +19,13 @@ import (
 	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/bench/redistest"
 )
-
-// requireTools skips the test if a program is missing, or fails it if TROUPE_REQUIRE_REDIS is set.
-func requireTools(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if _, err := exec.LookPath(name); err == nil {
-			continue
-		}
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatalf("TROUPE_REQUIRE_REDIS=1, but %s is not installed", name)
-		}
-		t.Skipf("%s is not installed", name)
-	}
-}
 
 // liveTarget starts a redis-server to act as the target.
 func liveTarget(t *testing.T) *target.Server {
 	t.Helper()
-	requireTools(t, "redis-server")
+	redistest.Program(t, "redis-server")
 	p, err := target.StartPeer(context.Background(), "peer", "redis-server", 100)
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +133,7 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 }
 
 func TestRedisBenchmarkDriver(t *testing.T) {
-	requireTools(t, "redis-benchmark")
+	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	c := tiny(server.Addr)
 	c.Driver = DriverRedisBenchmark
@@ -178,7 +164,7 @@ func TestRedisBenchmarkDriver(t *testing.T) {
 // redis-benchmark draws a separate number for each placeholder in a command. Otherwise a thousand scripts on two keys
 // each could not touch more than a thousand keys.
 func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
-	requireTools(t, "redis-benchmark")
+	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	c := tiny(server.Addr)
 	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"EVAL"}, []int{1}
@@ -194,7 +180,7 @@ func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
 }
 
 func TestRedisBenchmarkWithDuration(t *testing.T) {
-	requireTools(t, "redis-benchmark")
+	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	c := tiny(server.Addr)
 	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"SET"}, []int{1}
@@ -231,7 +217,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 
 // A run deletes its keys with either driver.
 func TestRunDeletesItsKeys(t *testing.T) {
-	requireTools(t, "redis-benchmark")
+	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	for _, driver := range []string{DriverBuiltin, DriverRedisBenchmark} {
 		c := tiny(server.Addr)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -178,7 +179,7 @@ func checkClusterModeDuringMoves(t *testing.T, cl *cluster, until time.Time) {
 // checkRedisCLIClusterMode checks that redis-cli -c is never redirected and that redis-cli --cluster reports no
 // problems.
 func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
-	findRedisTool(t, "redis-cli")
+	redistest.Program(t, "redis-cli")
 	addr := cl.nodes[len(cl.nodes)-1].clusterModeAddr()
 	var session strings.Builder
 	for i := range 50 {

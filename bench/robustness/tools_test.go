@@ -5,7 +5,6 @@ import (
 	"encoding/csv"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -13,26 +12,13 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/redistest"
 )
-
-// findRedisTool returns the path of a program that ships with Redis. If it is missing, the test is skipped, or fails if
-// TROUPE_REQUIRE_REDIS=1.
-func findRedisTool(t *testing.T, name string) string {
-	t.Helper()
-	bin, err := exec.LookPath(name)
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
-	return bin
-}
 
 // runRedisTool runs a program that ships with Redis against the server at addr, and returns its standard output.
 func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string {
 	t.Helper()
-	bin := findRedisTool(t, name)
+	bin := redistest.Program(t, name)
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -121,7 +107,7 @@ func TestRedisCLIModes(t *testing.T) {
 	load.Write(encode(slices.Concat([]string{"RPUSH", "long"}, strings.Fields(strings.Repeat("x ", 300)))...))
 	load.Write(encode("SET", "huge", strings.Repeat("h", 70_000)))
 	host, port, _ := net.SplitHostPort(addr)
-	pipe := exec.Command(findRedisTool(t, "redis-cli"), "-h", host, "-p", port, "--pipe")
+	pipe := exec.Command(redistest.Program(t, "redis-cli"), "-h", host, "-p", port, "--pipe")
 	pipe.Stdin = strings.NewReader(load.String())
 	out, err := pipe.CombinedOutput() // exits with 1 because one reply is an error
 	if !strings.Contains(string(out), fmt.Sprintf("errors: 1, replies: %d", n+3)) {

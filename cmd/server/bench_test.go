@@ -5,7 +5,6 @@ package server_test
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -89,23 +88,9 @@ func (w *loadConn) send(b *testing.B, i int) {
 
 // receive reads n replies.
 func (w *loadConn) receive(b *testing.B, n int) {
-	for ; n > 0; n-- {
-		line, err := w.in.ReadSlice('\n')
-		if err != nil {
+	for range n {
+		if err := reply.Skip(w.in); err != nil {
 			b.Fatal(err)
-		}
-		switch size := 0; line[0] {
-		case '-':
-			b.Fatalf("%s", line)
-		case '*':
-			fmt.Sscanf(string(line[1:]), "%d", &size)
-			n += size
-		case '$':
-			if fmt.Sscanf(string(line[1:]), "%d", &size); size >= 0 {
-				if _, err := w.in.Discard(size + len("\r\n")); err == io.EOF {
-					b.Fatal(err)
-				}
-			}
 		}
 	}
 }

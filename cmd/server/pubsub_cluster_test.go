@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // pubsubTimeout bounds waits in the pub/sub tests.
@@ -179,33 +180,24 @@ func (w *respClient) send(lines ...string) {
 // readReply reads one reply and returns its elements on a single line.
 func (w *respClient) readReply() string {
 	w.t.Helper()
-	line, err := w.in.ReadString('\n')
-	if err != nil {
+	v, err := reply.Read(w.in, math.MaxInt)
+	switch {
+	case err != nil:
 		w.t.Fatal(err)
+	case v.Kind == '_':
+		return "_"
+	case v.Kind == '$' && v.Null():
+		return "nil"
+	case v.Kind == '$':
+		return string(v.Bulk)
+	case v.Bulk != nil:
+		return string(v.Kind) + string(v.Bulk)
 	}
-	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '$':
-		b := make([]byte, n+2)
-		if n < 0 {
-			return "nil"
-		}
-		if _, err := io.ReadFull(w.in, b); err != nil {
-			w.t.Fatal(err)
-		}
-		return string(b[:n])
-	case '*', '>', '~', '%':
-		if line[0] == '%' {
-			n *= 2
-		}
-		args := make([]string, n)
-		for i := range args {
-			args[i] = w.readReply()
-		}
-		return strings.Join(args, " ")
+	var elements []string
+	for range v.Len {
+		elements = append(elements, w.readReply())
 	}
-	return line
+	return strings.Join(elements, " ")
 }
 
 func (w *respClient) do(command string, want ...string) {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -93,11 +94,7 @@ func pasteFrom(t *testing.T, line, prefix, want string) {
 // ports, a password and mutual TLS. The test first follows the advice in several situations, and then runs every
 // command that appears in a message anywhere in the source.
 func TestSuggestedCommands(t *testing.T) {
-	for _, program := range []string{"redis-cli", "redis-server"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(program + " is not installed")
-		}
-	}
+	redistest.Program(t, "redis-cli")
 	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/client", "cert")
@@ -121,13 +118,9 @@ func TestSuggestedCommands(t *testing.T) {
 	pasteFrom(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
 	target := suggest.Target{Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client")}
 
-	source := exec.Command("redis-server", "--port", strconv.Itoa(ports[6]), "--save", "", "--repl-diskless-sync-delay", "0")
-	if err := source.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _, _ = source.Process.Kill(), source.Wait() }()
+	source := redistest.Start(t, "--repl-diskless-sync-delay", "0")
 	awaitOutput(t, status, "Any one node can fail")
-	pasteFrom(t, target.Troupe(fmt.Sprint("import redis://127.0.0.1:", ports[6])), "troupe import check", "equal")
+	pasteFrom(t, target.Troupe("import redis://"+source), "troupe import check", "equal")
 	pasteFrom(t, status, "troupe import switch", "Switched")
 
 	stops[2]()

@@ -18,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 func findPorts(t *testing.T, n int) []int {
@@ -161,10 +162,13 @@ func TestTLSDirectives(t *testing.T) {
 	if got, err := io.ReadAll(before); string(got) != "+OK\r\n" || err != nil {
 		t.Errorf("connection opened before the reload: %q, %v", got, err)
 	}
-	cli := exec.Command("redis-cli", "-p", fmt.Sprint(ports[1]), "--tls", "--cacert", "b/client/ca.pem", "--cert", "b/client/cert.pem", "--key", "b/client/key.pem", "PING")
-	if got, err := cli.CombinedOutput(); string(got) != "PONG\n" && os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-		t.Errorf("redis-cli: %s, %v", got, err)
-	}
+	t.Run("redis-cli", func(t *testing.T) {
+		cli := exec.Command(redistest.Program(t, "redis-cli"), "-p", fmt.Sprint(ports[1]), "--tls",
+			"--cacert", "b/client/ca.pem", "--cert", "b/client/cert.pem", "--key", "b/client/key.pem", "PING")
+		if got, err := cli.CombinedOutput(); string(got) != "PONG\n" {
+			t.Errorf("%s, %v", got, err)
+		}
+	})
 }
 
 // A node and a redis-server that both require client certificates exchange keys with MIGRATE and by replication in both

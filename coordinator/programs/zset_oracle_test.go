@@ -1,107 +1,15 @@
 package programs
 
 import (
-	"bufio"
-	"bytes"
-	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
-	"os"
-	osexec "os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 )
-
-// zsetOracle is a connection to a real redis-server over a Unix socket.
-type zsetOracle struct {
-	t    *testing.T
-	conn net.Conn
-	r    *bufio.Reader
-}
-
-// startZsetOracle starts redis-server, or skips the test if it is not installed. With TROUPE_REQUIRE_REDIS=1, the test
-// fails instead.
-func startZsetOracle(t *testing.T) *zsetOracle {
-	t.Helper()
-	bin, err := osexec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required but not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
-	dir, err := os.MkdirTemp("", "troupe")
-	if err != nil {
-		t.Fatal(err)
-	}
-	sock := filepath.Join(dir, "s")
-	cmd := osexec.Command(bin, "--port", "0", "--unixsocket", sock, "--dir", dir, "--save", "", "--appendonly", "no")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = os.RemoveAll(dir)
-	})
-	for range 200 {
-		if conn, err := net.Dial("unix", sock); err == nil {
-			t.Cleanup(func() { _ = conn.Close() })
-			return &zsetOracle{t: t, conn: conn, r: bufio.NewReader(conn)}
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Fatal("redis-server did not open its socket")
-	return nil
-}
-
-func (o *zsetOracle) raw(args ...string) []byte {
-	o.t.Helper()
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, w := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
-	}
-	if _, err := o.conn.Write(b.Bytes()); err != nil {
-		o.t.Fatal(err)
-	}
-	return o.read(nil)
-}
-
-// read appends one complete reply to dst.
-func (o *zsetOracle) read(dst []byte) []byte {
-	line, err := o.r.ReadBytes('\n')
-	if err != nil {
-		o.t.Fatal(err)
-	}
-	dst = append(dst, line...)
-	n, _ := strconv.Atoi(strings.TrimSpace(string(line[1:])))
-	switch line[0] {
-	case '$':
-		if n >= 0 {
-			body := make([]byte, n+2)
-			if _, err := io.ReadFull(o.r, body); err != nil {
-				o.t.Fatal(err)
-			}
-			dst = append(dst, body...)
-		}
-	case '%':
-		n *= 2
-		fallthrough
-	case '*', '~':
-		for range n {
-			dst = o.read(dst)
-		}
-	}
-	return dst
-}
 
 // zsetGrammar generates random sorted set commands, most of them valid.
 type zsetGrammar struct{ *rand.Rand }
@@ -311,18 +219,18 @@ func unsignedZero(b []byte) string {
 // TestZsetAgainstRedis runs the same random commands on Troupe and on redis-server and compares the replies byte for
 // byte. It uses both protocol versions, and limits low enough that sorted sets often change encoding.
 func TestZsetAgainstRedis(t *testing.T) {
-	o := startZsetOracle(t)
+	o := redistest.Dial(t, redistest.Start(t))
 	for seed := range uint64(12) {
 		proto := 2 + int(seed%2)
-		o.raw("HELLO", strconv.Itoa(proto))
-		o.raw("FLUSHALL")
+		o.Raw("HELLO", strconv.Itoa(proto))
+		o.Raw("FLUSHALL")
 		n := newZsetNode(t, 4)
 		n.proto = uint8(proto)
 		n.config.ZSetMaxEntries = 4 + int(seed)
-		o.raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
+		o.Raw("CONFIG", "SET", "zset-max-listpack-entries", strconv.Itoa(n.config.ZSetMaxEntries))
 		g := &zsetGrammar{Rand: rand.New(rand.NewPCG(seed, 1))}
 		both := func(args ...string) {
-			want, got := o.raw(args...), n.raw(args...)
+			want, got := o.Raw(args...), n.raw(args...)
 			if unsignedZero(got) != unsignedZero(want) {
 				t.Fatalf("seed %d: %q\n got %q\nwant %q", seed, args, got, want)
 			}
@@ -344,8 +252,8 @@ func TestZsetAgainstRedis(t *testing.T) {
 	}
 }
 
-func encodingOf(o *zsetOracle, key string) string {
-	text := string(o.raw("OBJECT", "ENCODING", key))
+func encodingOf(o *redistest.Conn, key string) string {
+	text := string(o.Raw("OBJECT", "ENCODING", key))
 	if text[0] == '$' && text[1] != '-' {
 		return strings.Split(text, "\r\n")[1]
 	}

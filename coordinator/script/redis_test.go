@@ -1,18 +1,10 @@
 package script
 
 import (
-	"bufio"
 	"bytes"
-	"fmt"
-	"io"
-	"net"
-	"os"
-	"os/exec"
-	"strconv"
 	"testing"
-	"time"
 
-	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -24,100 +16,27 @@ type server struct {
 
 func startRedis(t testing.TB) *server {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is not installed, but TROUPE_REQUIRE_REDIS=1")
-		}
-		t.Skip("redis-server is not installed")
-	}
-	ports, err := freeport.Find(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := strconv.Itoa(ports[0])
-	addr := net.JoinHostPort("127.0.0.1", port)
-	cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
-	for range 200 {
-		if c, err := net.Dial("tcp", addr); err == nil {
-			c.Close()
-			return &server{t, addr}
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Fatal("redis-server did not start")
-	return nil
+	return &server{t, redistest.Start(t)}
 }
 
 // conn is a connection to a server, with a fixed RESP version.
-type conn struct {
-	t testing.TB
-	c net.Conn
-	r *bufio.Reader
-}
+type conn struct{ redis *redistest.Conn }
 
 func (s *server) dial(proto uint8) *conn {
-	c, err := net.Dial("tcp", s.addr)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { c.Close() })
-	k := &conn{s.t, c, bufio.NewReader(c)}
+	c := redistest.Dial(s.t, s.addr)
 	if proto == reply.RESP3 {
-		k.do([]byte("HELLO"), []byte("3"))
+		c.Raw("HELLO", "3")
 	}
-	return k
+	return &conn{c}
 }
 
 // do runs one command and returns the raw reply.
-func (k *conn) do(args ...[]byte) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, a := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(a), a)
+func (c *conn) do(args ...[]byte) []byte {
+	command := make([]string, len(args))
+	for i, arg := range args {
+		command[i] = string(arg)
 	}
-	k.c.SetDeadline(time.Now().Add(20 * time.Second))
-	if _, err := k.c.Write(b.Bytes()); err != nil {
-		k.t.Fatalf("redis-server: %v, running %q", err, args)
-	}
-	out, err := readReply(nil, k.r)
-	if err != nil {
-		k.t.Fatalf("redis-server: %v, running %q", err, args)
-	}
-	return out
-}
-
-func readReply(out []byte, r *bufio.Reader) ([]byte, error) {
-	line, err := r.ReadBytes('\n')
-	if err != nil {
-		return nil, err
-	}
-	out = append(out, line...)
-	n, _ := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
-	switch line[0] {
-	case '$', '=':
-		if n < 0 {
-			return out, nil
-		}
-		body := make([]byte, n+2)
-		_, err = io.ReadFull(r, body)
-		return append(out, body...), err
-	case '%', '|':
-		n *= 2
-	case '*', '~', '>':
-	default:
-		return out, nil
-	}
-	for range n {
-		if out, err = readReply(out, r); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
+	return c.redis.Raw(command...)
 }
 
 // forwarder is a Caller that forwards commands to a redis-server.

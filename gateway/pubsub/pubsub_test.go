@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"runtime"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // testTimeout is how long a test waits for an expected event.
@@ -81,33 +83,28 @@ func (c *rawClient) send(lines ...string) {
 // read reads one reply and returns its elements on a single line.
 func (c *rawClient) read() string {
 	c.t.Helper()
-	line, err := c.in.ReadString('\n')
-	if err != nil {
+	v, err := reply.Read(c.in, math.MaxInt)
+	switch {
+	case err != nil:
 		c.t.Fatal(err)
+	case v.Kind == '_':
+		return "_"
+	case v.Kind == '$' && v.Null():
+		return "nil"
+	case v.Kind == '$':
+		return string(v.Bulk)
+	case v.Bulk != nil:
+		return string(v.Kind) + string(v.Bulk)
 	}
-	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '$':
-		if n < 0 {
-			return "nil"
-		}
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(c.in, b); err != nil {
-			c.t.Fatal(err)
-		}
-		return string(b[:n])
-	case '*', '>', '~', '%':
-		if line[0] == '%' {
-			n *= 2
-		}
-		elements := []string{line}
-		for range n {
-			elements = append(elements, c.read())
-		}
-		return strings.Join(elements, " ")
+	count := v.Len
+	if v.Kind == '%' {
+		count /= 2
 	}
-	return line
+	elements := []string{string(v.Kind) + strconv.Itoa(count)}
+	for range v.Len {
+		elements = append(elements, c.read())
+	}
+	return strings.Join(elements, " ")
 }
 
 func (c *rawClient) expect(want ...string) {

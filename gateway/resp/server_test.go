@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"flag"
@@ -10,11 +9,12 @@ import (
 	"math/rand"
 	"net"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record testdata/redis-7.0.15.txt from a live redis-server")
@@ -144,47 +144,7 @@ type redisServer struct{ open, locked string }
 
 func startRedis(t *testing.T) *redisServer {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal(err)
-		}
-		t.Skip("redis-server is not installed")
-	}
-	return &redisServer{open: startOne(t, path), locked: startOne(t, path, "--requirepass", password)}
-}
-
-func startOne(t *testing.T, path string, args ...string) (addr string) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr = l.Addr().String()
-	port := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	l.Close()
-	args = append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir()}, args...)
-	cmd := exec.Command(path, args...)
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if strings.Contains(lines.Text(), "Ready to accept connections") {
-			go io.Copy(io.Discard, out)
-			return addr
-		}
-	}
-	t.Fatal("redis-server exited before it was ready")
-	return ""
+	return &redisServer{open: redistest.Start(t), locked: redistest.Start(t, "--requirepass", password)}
 }
 
 // send writes the stream to the server and collects its reply. If expectClose is set, the server must close the

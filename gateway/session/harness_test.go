@@ -3,10 +3,9 @@ package session_test
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"log/slog"
+	"math"
 	"net"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -183,37 +183,28 @@ func (c *rawClient) read() string {
 }
 
 func (c *rawClient) value() (string, error) {
-	line, err := c.in.ReadString('\n')
-	if err != nil {
+	v, err := reply.Read(c.in, math.MaxInt)
+	switch {
+	case err != nil:
 		return "", err
-	}
-	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '$', '=':
-		if n < 0 {
-			return "nil", nil
-		}
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(c.in, b); err != nil {
-			return "", err
-		}
-		return "$" + string(b[:n]), nil
-	case '%':
-		n *= 2
-	case '*', '~', '>':
-	default:
-		return line, nil
+	case v.Kind == '_':
+		return "_", nil
+	case v.Kind == '$' && v.Null():
+		return "nil", nil
+	case v.Kind == '=':
+		return "$" + string(v.Bulk), nil
+	case v.Bulk != nil:
+		return string(v.Kind) + string(v.Bulk), nil
 	}
 	var list []string
-	for range n {
-		v, err := c.value()
+	for range v.Len {
+		elem, err := c.value()
 		if err != nil {
 			return "", err
 		}
-		list = append(list, v)
+		list = append(list, elem)
 	}
-	return line[:1] + "[" + strings.Join(list, " ") + "]", nil
+	return string(v.Kind) + "[" + strings.Join(list, " ") + "]", nil
 }
 
 // do sends a command and reads its reply.

@@ -6,22 +6,19 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 // RedisVersion is the Redis release used for golden files and live comparisons.
 const RedisVersion = "7.0.15"
 
-// requireRedisEnv names the variable that, when set to 1, makes a missing redis-server a test failure. CI must set it.
-const requireRedisEnv = "TROUPE_REQUIRE_REDIS"
-
-// StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. If
-// RedisVersion is not installed, the test is skipped, or fails if TROUPE_REQUIRE_REDIS=1.
+// StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. It
+// needs exactly RedisVersion, and may skip the test; see redistest.Require.
 func StartRedis(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, missing := findRedis()
-	if missing != "" {
-		skipOrFail(t, missing)
-	}
+	redistest.Require(t, missing)
 	return startServer(t, bin, args)
 }
 
@@ -48,22 +45,15 @@ func StartValkey(t testing.TB, args ...string) *Server {
 func serverFromEnv(t testing.TB, variable, release string) string {
 	t.Helper()
 	bin := os.Getenv(variable)
+	missing := ""
 	if bin == "" {
-		skipOrFail(t, variable+" is not set; it must point to a server of release "+release)
+		missing = variable + " is not set; it must point to a server of release " + release
 	}
+	redistest.Require(t, missing)
 	if out, err := exec.Command(bin, "--version").CombinedOutput(); !strings.Contains(string(out), "v="+release+".") {
 		t.Fatalf("%s=%s is not a server of release %s: %s %v", variable, bin, release, out, err)
 	}
 	return bin
-}
-
-// skipOrFail skips a test whose server is missing, or fails it if TROUPE_REQUIRE_REDIS=1.
-func skipOrFail(t testing.TB, reason string) {
-	t.Helper()
-	if os.Getenv(requireRedisEnv) == "1" {
-		t.Fatalf("%s=1, but %s", requireRedisEnv, reason)
-	}
-	t.Skip(reason)
 }
 
 func startServer(t testing.TB, bin string, args []string) *Server {

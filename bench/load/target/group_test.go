@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/load/resptest"
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -183,7 +184,7 @@ func TestControlRepliesAreBounded(t *testing.T) {
 
 // StartCluster forms a real Redis Cluster with replicas whose members can be discovered, and Stop removes it.
 func TestClusterLifecycle(t *testing.T) {
-	requireRedis(t)
+	redistest.Program(t, "redis-server")
 	ctx := context.Background()
 	c, err := StartCluster(ctx, "cluster", "redis-server", 1, 50)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,18 +12,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/resptest"
+	"github.com/troupedb/troupe/bench/redistest"
 )
-
-func requireRedis(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err == nil {
-		return
-	}
-	if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-		t.Fatal("TROUPE_REQUIRE_REDIS=1, but redis-server is not installed")
-	}
-	t.Skip("redis-server is not installed")
-}
 
 // infoServer starts a fake server that replies to INFO with the given text.
 func infoServer(t *testing.T, info string) *resptest.Server {
@@ -52,7 +41,7 @@ func attach(t *testing.T, addr string, pid int) *Server {
 }
 
 func TestPeerLifecycle(t *testing.T) {
-	requireRedis(t)
+	redistest.Program(t, "redis-server")
 	p, err := StartPeer(context.Background(), "peer", "redis-server", 50)
 	if err != nil {
 		t.Fatal(err)

@@ -1,8 +1,6 @@
 package commandtest
 
 import (
-	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/command"
@@ -11,12 +9,6 @@ import (
 
 // TestLiveGetKeys compares GETKEYSANDFLAGS with an installed redis-server on random arguments.
 func TestLiveGetKeys(t *testing.T) {
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal(err)
-		}
-		t.Skip("redis-server is not installed; TestTranscript covers the recorded cases")
-	}
 	s := startServer(t)
 	table, err := command.NewTable(Specs(t))
 	if err != nil {
@@ -41,7 +33,7 @@ func TestLiveGetKeys(t *testing.T) {
 		}
 		args = append(args, info.Name)
 		args = append(args, rapid.SliceOfN(word, 0, 12).Draw(rt, "args")...)
-		want := string(s.raw(args...))
+		want := string(s.conn.Raw(args...))
 		if got := string(dispatch(table, 2, args)); got != want {
 			rt.Fatalf("%q:\n got  %q\n want %q", args, got, want)
 		}

@@ -18,7 +18,7 @@ func TestRewrite(t *testing.T) {
 		t.Skip("run with -rewrite to update the recordings")
 	}
 	s := startServer(t)
-	if got := string(s.raw("INFO", "server")); !strings.Contains(got, "redis_version:"+wantVersion+"\r\n") {
+	if got := string(s.conn.Raw("INFO", "server")); !strings.Contains(got, "redis_version:"+wantVersion+"\r\n") {
 		t.Fatalf("the installed redis-server is not version %s", wantVersion)
 	}
 	s.do("HELLO", "3")
@@ -28,7 +28,7 @@ func TestRewrite(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		s.do("HELLO", proto)
 		for _, args := range requests() {
-			fmt.Fprintf(&b, "%s %s\n%q\n", proto, quoteArgs(args), maskNotes(string(s.raw(args...))))
+			fmt.Fprintf(&b, "%s %s\n%q\n", proto, quoteArgs(args), maskNotes(string(s.conn.Raw(args...))))
 		}
 	}
 	writeFile(t, transcript, b.String())

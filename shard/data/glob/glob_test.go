@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 func TestMatch(t *testing.T) {
@@ -219,27 +221,27 @@ func oddPatterns() *rapid.Generator[string] {
 }
 
 func TestMatchAgainstRedisKeys(t *testing.T) {
-	o := startOracle(t)
+	o := redistest.Dial(t, redistest.Start(t))
 	keys := []string{
 		"", "a", "b", "ab", "ba", "abc", "acb", "aab", "A", "Ab", "Z", "-", "^", "]", "[", "\\", "*", "a*", "a-", "[a", "[]", "a]", "_",
 		"abcabcabc", "aaaaaaaaaa", "\x00", "a\x00", "\x80", "\xff", "\x7f", "\xffa", "b\\*", "c^-]",
 	}
 	for _, k := range keys {
-		o.send([]string{"SET", k, "v"})
-		o.reply()
+		o.Send([]string{"SET", k, "v"})
+		o.Read()
 	}
 	const batch = 100
 	for seed := range 40 {
 		patterns := rapid.SliceOfN(oddPatterns(), batch, batch).Example(seed)
 		for _, p := range patterns {
-			o.send([]string{"KEYS", p})
+			o.Send([]string{"KEYS", p})
 		}
 		for _, p := range patterns {
 			got := matching(keys, p, false)
 			if p == "*" {
 				got = slices.Sorted(slices.Values(keys)) // KEYS treats a lone star as matching every key
 			}
-			if want := slices.Sorted(slices.Values(o.reply())); !slices.Equal(got, want) {
+			if want := slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
 				t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 			}
 		}
@@ -247,14 +249,14 @@ func TestMatchAgainstRedisKeys(t *testing.T) {
 }
 
 func TestMatchNoCaseAgainstRedisCommandList(t *testing.T) {
-	o := startOracle(t)
-	o.send([]string{"COMMAND", "LIST"})
-	names := o.reply()
+	o := redistest.Dial(t, redistest.Start(t))
+	o.Send([]string{"COMMAND", "LIST"})
+	names := readStrings(o)
 	gen := rapid.StringMatching(`(\*|\?|[A-Ea-e]|S|[gG][eE]|\[[A-Za-z\-]{1,4}\]|\[\^[A-Ga-g\-]{1,3}\]|\\[sS]|\[\\[gG]\]?){1,5}\*?`)
 	for seed := range 400 {
 		p := gen.Example(seed)
-		o.send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
-		if got, want := matching(names, p, true), slices.Sorted(slices.Values(o.reply())); !slices.Equal(got, want) {
+		o.Send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
+		if got, want := matching(names, p, true), slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
 			t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 		}
 	}
@@ -295,4 +297,12 @@ func BenchmarkMatch(b *testing.B) {
 			}
 		})
 	}
+}
+
+// readStrings reads an array of strings.
+func readStrings(c *redistest.Conn) (all []string) {
+	for _, elem := range c.Read().Elems {
+		all = append(all, string(elem.Text))
+	}
+	return all
 }

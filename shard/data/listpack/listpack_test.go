@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 // texts generates elements of every encoding, concentrating on the boundaries between encodings.
@@ -289,10 +291,10 @@ func TestFits(t *testing.T) {
 // TestLayoutAgainstRedisDump compares packs with Redis's DUMP of a small hash, which holds a type byte, a length and
 // the listpack.
 func TestLayoutAgainstRedisDump(t *testing.T) {
-	o := startOracle(t)
+	o := redistest.Dial(t, redistest.Start(t, "--rdbcompression", "no"))
 	const hashListpack = 16
-	o.send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
-	o.reply()
+	o.Send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
+	o.Text()
 	gen := rapid.SliceOfNDistinct(texts(), 1, 12, rapid.ID[string])
 	for seed := range 200 {
 		fields := gen.Example(seed)
@@ -302,10 +304,10 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 			args = append(args, f, v)
 			p = p.Append([]byte(f)).Append([]byte(v))
 		}
-		o.send([]string{"DEL", "h"}, args, []string{"DUMP", "h"})
-		o.reply()
-		o.reply()
-		dump := []byte(o.reply())
+		o.Send([]string{"DEL", "h"}, args, []string{"DUMP", "h"})
+		o.Text()
+		o.Text()
+		dump := []byte(o.Text())
 		if dump[0] != hashListpack {
 			t.Fatalf("unexpected RDB type %d", dump[0])
 		}

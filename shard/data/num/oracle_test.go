@@ -1,100 +1,71 @@
-package num
+package num_test
 
 import (
-	"bufio"
-	"bytes"
-	"fmt"
-	"io"
-	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/shard/data/num"
+	"pgregory.net/rapid"
 )
 
-// oracle is a RESP2 connection to a real redis-server over a Unix socket.
-type oracle struct {
-	t    *testing.T
-	conn net.Conn
-	r    *bufio.Reader
+// numberTexts generates valid and almost valid numbers in every form that strtod accepts.
+func numberTexts() *rapid.Generator[string] {
+	return rapid.OneOf(
+		rapid.StringMatching(`[-+]?[0-9]{1,19}`),
+		rapid.StringMatching(`[-+]?[0-9]{0,20}\.[0-9]{0,20}`),
+		rapid.StringMatching(`-?[0-9]{1,5}\.[0-9]{1,17}`),
+		rapid.StringMatching(`[-+]?[0-9]{0,3}\.?[0-9]{0,20}[eE][-+]?[0-9]{1,2}`),
+		rapid.StringMatching(`[-+]?[0-9]\.?[0-9]{0,25}[eE][-+]?[0-9]{1,4}`),
+		rapid.StringMatching(`[-+]?0[xX][0-9a-fA-F]{0,20}\.?[0-9a-fA-F]{0,3}([pP][-+]?[0-9]{0,3})?`),
+		rapid.StringMatching(`[-+ ]?(inf|INFINITY|nan|infin|0x|\.|e)[ 1]?`),
+		rapid.StringMatching(`[-+.0-9eExp_ ]{0,8}`),
+	)
 }
 
-// startOracle starts redis-server, or skips the test if it is not installed. With TROUPE_REQUIRE_REDIS=1, the test
-// fails instead.
-func startOracle(t *testing.T) *oracle {
-	t.Helper()
-	bin, err := exec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required but not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
-	dir, err := os.MkdirTemp("", "troupe")
-	if err != nil {
-		t.Fatal(err)
-	}
-	sock := filepath.Join(dir, "s")
-	cmd := exec.Command(bin, "--port", "0", "--unixsocket", sock, "--dir", dir, "--save", "", "--appendonly", "no")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = os.RemoveAll(dir)
-	})
-	for range 200 {
-		if conn, err := net.Dial("unix", sock); err == nil {
-			t.Cleanup(func() { _ = conn.Close() })
-			return &oracle{t: t, conn: conn, r: bufio.NewReader(conn)}
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Fatal("redis-server did not open its socket")
-	return nil
-}
+const oracleBatch = 200
 
-// send pipelines the commands. Call reply once for each of them.
-func (o *oracle) send(cmds ...[]string) {
-	var b bytes.Buffer
-	for _, args := range cmds {
-		fmt.Fprintf(&b, "*%d\r\n", len(args))
-		for _, a := range args {
-			fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(a), a)
+func TestFloatAgainstRedis(t *testing.T) {
+	o := redistest.Dial(t, redistest.Start(t))
+	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
+	// A member longer than 64 bytes keeps Redis from using a listpack, which would drop the sign of a zero score.
+	member := strings.Repeat("m", 65)
+	for seed := range 25 {
+		texts := gen.Example(seed)
+		for _, s := range texts {
+			o.Send([]string{"DEL", "z"}, []string{"ZADD", "z", s, member}, []string{"ZSCORE", "z", member})
 		}
-	}
-	if _, err := o.conn.Write(b.Bytes()); err != nil {
-		o.t.Fatal(err)
+		for _, s := range texts {
+			o.Text()
+			added, score := o.Text(), o.Text()
+			v, ok := num.ParseFloat([]byte(s))
+			if ok != (added == "1") {
+				t.Errorf("ParseFloat(%q): ok = %v, but Redis replied %q", s, ok, added)
+			} else if got := string(num.AppendFloat17(nil, v)); ok && got != score {
+				t.Errorf("%q: got score %q, Redis has %q", s, got, score)
+			}
+		}
 	}
 }
 
-// reply reads one scalar reply. An error reply keeps its leading '-'.
-func (o *oracle) reply() string {
-	line, err := o.r.ReadString('\n')
-	if err != nil {
-		o.t.Fatal(err)
+func TestLongDoubleAgainstRedis(t *testing.T) {
+	o := redistest.Dial(t, redistest.Start(t))
+	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
+	for seed := range 25 {
+		texts := gen.Example(seed)
+		for i := 0; i+1 < len(texts); i += 2 {
+			o.Send([]string{"SET", "k", texts[i]}, []string{"INCRBYFLOAT", "k", texts[i+1]})
+		}
+		for i := 0; i+1 < len(texts); i += 2 {
+			o.Text()
+			want := o.Text()
+			got, err := num.AddLongDouble(nil, []byte(texts[i]), []byte(texts[i+1]))
+			if err != nil {
+				got = []byte("-ERR " + err.Error())
+			}
+			if string(got) != want {
+				t.Errorf("%q + %q = %q, Redis has %q", texts[i], texts[i+1], got, want)
+			}
+		}
 	}
-	line = strings.TrimSuffix(line, "\r\n")
-	switch line[0] {
-	case '$':
-		n, err := strconv.Atoi(line[1:])
-		if err != nil {
-			o.t.Fatal(err)
-		}
-		if n < 0 {
-			return "(nil)"
-		}
-		buf := make([]byte, n+2)
-		if _, err := io.ReadFull(o.r, buf); err != nil {
-			o.t.Fatal(err)
-		}
-		return string(buf[:n])
-	case '-':
-		return line
-	}
-	return line[1:]
 }

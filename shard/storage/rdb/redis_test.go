@@ -1,7 +1,6 @@
 package rdb_test
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,54 +8,25 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// startRedis starts a redis-server that loads file, unless file is nil. It skips the test if redis-server is not
-// installed, or fails it with TROUPE_REQUIRE_REDIS=1.
+// startRedis starts a redis-server that loads file, unless file is nil. It returns a client and the data directory.
 func startRedis(t *testing.T, file []byte, options ...string) (c *redis.Client, dir string) {
 	t.Helper()
-	bin, err := exec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required but not installed")
-		}
-		t.Skip("redis-server is not installed")
-	}
-	if dir, err = os.MkdirTemp("", "troupe"); err != nil { // t.TempDir paths are too long for a Unix socket
-		t.Fatal(err)
-	}
+	dir = t.TempDir()
 	if file != nil {
 		if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	socket := filepath.Join(dir, "s")
-	var log bytes.Buffer
-	cmd := exec.Command(bin, append([]string{"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--enable-debug-command", "yes"}, options...)...)
-	cmd.Stdout = &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	c = redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Protocol: 2, DisableIdentity: true, MaxRetries: -1})
-	t.Cleanup(func() {
-		_ = c.Close()
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = os.RemoveAll(dir)
-	})
-	for range 500 {
-		if err = c.Ping(t.Context()).Err(); err == nil {
-			return c, dir
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	_ = cmd.Process.Kill()
-	_ = cmd.Wait()
-	t.Fatalf("redis-server is not responding: %v\n%s", err, log.Bytes())
-	return nil, ""
+	addr := redistest.Start(t, append([]string{"--dir", dir, "--enable-debug-command", "yes"}, options...)...)
+	c = redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, DisableIdentity: true, MaxRetries: -1})
+	t.Cleanup(func() { _ = c.Close() })
+	return c, dir
 }
 
 // saveRedis runs SAVE on redis-server and returns the resulting file.
