@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -154,7 +155,9 @@ type Gateway struct {
 	sagas     *coordinator.Coordinators
 	peers     *peer.Network
 	hub       *pubsub.Hub
+	gateways  *gateway.Supervisor
 	driver    eventloop.Driver
+	failure   atomic.Pointer[error] // see Err
 	movers    *moveManager
 	member    *member // nil if the node is not in a cluster
 	rdb       *rdbManager
@@ -174,7 +177,6 @@ type Gateway struct {
 type tickState struct {
 	actor  *gateway.Maintenance
 	stop   chan struct{} // stops the watchdog
-	fenced int           // ticks since the lease expired; 0 while the node holds its lease
 	memory memoryReporter
 }
 
@@ -340,11 +342,17 @@ func (g *Gateway) startLoops(cfg *Config) error {
 	if err := g.configure(cfg, loops); err != nil {
 		return err
 	}
-	keepAlive := func() int { return g.Server.Limits.Load().KeepAlive }
 	var err error
-	if g.driver, err = eventloop.New(eventloop.Options{Loops: loops, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Log: g.storage.log}, g.Server, keepAlive); err != nil {
+	g.gateways, err = gateway.Start(gateway.Options{
+		System: g.Node.System, Server: g.Server, Escalate: g.shutDownAfterFailure,
+		Loops: eventloop.Options{
+			Loops: loops, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Log: g.storage.log,
+		},
+	})
+	if err != nil {
 		return err
 	}
+	g.driver = g.gateways.Driver()
 	g.peers.Attach(g.driver)
 	return nil
 }
@@ -380,9 +388,19 @@ func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 	return g.console.Addr()
 }
 
-// fencedDisconnectTicks is how many ticks a fenced node waits before it disconnects clients whose writes no replica has
-// acknowledged. The node is partitioned or its peers are down, so the outcome of those writes is unknown.
-const fencedDisconnectTicks = int(2500 * time.Millisecond / gateway.TickInterval)
+// shutDownAfterFailure shuts the node down gracefully and makes Err return the cause.
+func (g *Gateway) shutDownAfterFailure(cause error) {
+	g.failure.CompareAndSwap(nil, &cause)
+	g.Shutdown(false)
+}
+
+// Err returns the failure that made the node shut itself down, or nil if there was none.
+func (g *Gateway) Err() error {
+	if cause := g.failure.Load(); cause != nil {
+		return *cause
+	}
+	return nil
+}
 
 // onTick runs the node's periodic background work. n is the sequence number of the tick.
 func (g *Gateway) onTick(at time.Time, n int) {
@@ -413,12 +431,6 @@ func (g *Gateway) onTick(at time.Time, n int) {
 		g.rdb.tick(at)
 	}
 	g.ticks.memory.broadcast(g, n%ticksPerSecond == 0)
-	if g.ticks.fenced++; !g.Server.Fenced() {
-		g.ticks.fenced = 0
-	}
-	if g.ticks.fenced%fencedDisconnectTicks == fencedDisconnectTicks-1 {
-		g.driver.CloseHeldConns()
-	}
 }
 
 // Stop stops the node. It flushes pending replies before it closes client connections.
@@ -451,8 +463,8 @@ func (g *Gateway) teardown() {
 	if g.peers != nil {
 		g.peers.Stop()
 	}
-	if g.driver != nil {
-		g.driver.Close()
+	if g.gateways != nil {
+		g.gateways.Stop()
 	}
 	if g.peers != nil {
 		g.peers.Wait()

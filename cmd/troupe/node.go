@@ -115,6 +115,9 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		if err := stopNode(g); err != nil {
 			return err
 		}
+		if err := g.Err(); err != nil {
+			return err
+		}
 		if cfg, restart = g.RejoinConfig(cfg); restart {
 			cfg.Notify(restartReason(&cfg))
 		}

@@ -9,5 +9,7 @@
 // connection. Once unsent output reaches SoftOutputLimit, the session receives no more input until the client catches
 // up. A slow client never blocks the loop.
 //
+// A loop can be run under supervision, and restarted after a client's session has panicked; see Runner.
+//
 // Output that depends on uncommitted changes is held back by the OutputGate.
 package eventloop

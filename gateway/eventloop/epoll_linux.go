@@ -34,8 +34,8 @@ type Epoll struct {
 	nesting        nesting
 }
 
-// NewEpoll starts o.Loops event loops. keepAlive returns the TCP keepalive interval for new connections in seconds, or
-// 0 to disable keepalives.
+// NewEpoll creates o.Loops event loops, and starts them unless they are supervised. keepAlive returns the TCP keepalive
+// interval for new connections in seconds, or 0 to disable keepalives.
 func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	d := &Epoll{handler: h, keepAlive: keepAlive, dedicatedProcs: o.DedicatedProcs, gate: OutputGate{Log: o.Log}}
 	for range o.Loops {
@@ -50,6 +50,9 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 	}
 	for _, l := range d.loops {
 		d.wg.Add(1)
+		if o.Supervised {
+			continue
+		}
 		if g := nest(l, &o); g != nil {
 			go g.run()
 		} else {
@@ -164,7 +167,7 @@ type listener struct {
 // Close implements Driver.
 func (d *Epoll) Close() {
 	for _, l := range d.loops {
-		l.post(func() { l.stopping = true })
+		l.Stop()
 	}
 	d.wg.Wait()
 }
@@ -187,10 +190,14 @@ type loop struct {
 	stopping       bool
 	yielder        yielder
 	batch          readBatch
+	// serving is the connection whose session is being called, and closesInProgress counts the calls to close that have
+	// not returned. After a panic, they tell where it happened.
+	serving          *epollConn
+	closesInProgress int
 
 	mu          sync.Mutex
 	posted      []func()
-	postedSpare []func() // the previous iteration's slice, kept for reuse
+	postedSpare []func() // the functions that are being run, each set to nil as it starts; then kept for reuse
 	closed      bool
 	wakePending atomic.Bool // a wakeup has been signaled but not yet handled
 }
@@ -268,10 +275,12 @@ func (l *loop) post(f func()) bool {
 
 // run runs iterations until the loop is stopped.
 func (l *loop) run() {
-	defer l.driver.wg.Done()
 	step := func() {}
 	if len(l.driver.loops) == 1 {
 		step = l.driver.nesting.step
+	}
+	if l.driver.nesting.iterations.Load()%2 == 1 {
+		step() // end the iteration that a panic interrupted
 	}
 	for !l.stopping {
 		n := l.wait()
@@ -281,6 +290,7 @@ func (l *loop) run() {
 	}
 	step()
 	l.shutdown()
+	l.driver.wg.Done()
 }
 
 // iterate runs one iteration. It handles the first n events and any more that pollMore finds. Posted functions run
@@ -406,14 +416,14 @@ func (l *loop) runPosted() {
 	l.wakePending.Store(false)
 	l.mu.Lock()
 	list := l.posted
-	l.posted, l.postedSpare = l.postedSpare[:0], nil
+	l.posted, l.postedSpare = l.postedSpare[:0], list
 	l.mu.Unlock()
-	for _, f := range list {
+	for i, f := range list {
+		list[i] = nil
 		f()
 	}
-	clear(list)
-	if cap(list) <= maxRetainedPosts {
-		l.postedSpare = list
+	if cap(list) > maxRetainedPosts {
+		l.postedSpare = nil
 	}
 }
 

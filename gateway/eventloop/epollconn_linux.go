@@ -111,7 +111,9 @@ func (c *epollConn) post(f func()) {
 		if !c.closed {
 			c.borrowBuffer()
 			c.AwaitCommit()
+			c.loop.serving = c
 			f()
+			c.loop.serving = nil
 			if !c.closed {
 				c.flushAndRequeue()
 			}
@@ -166,7 +168,7 @@ func (c *epollConn) processInput() bool {
 		}
 		if c.unprocessed || len(fresh) > 0 {
 			c.borrowBuffer()
-			c.deliver(fresh)
+			c.serve(fresh)
 		}
 		if c.target != nil && c.readable && !c.closed && !c.inputBlocked(0) {
 			return c.readIntoTarget()
@@ -175,6 +177,13 @@ func (c *epollConn) processInput() bool {
 		c.in, c.unprocessed = append(c.in, fresh...), true
 	}
 	return !c.closed
+}
+
+// serve is like deliver, but records which session is running.
+func (c *epollConn) serve(fresh []byte) {
+	c.loop.serving = c
+	c.deliver(fresh)
+	c.loop.serving = nil
 }
 
 // readBuffer returns the part of the loop's read buffer to use for the next read.
@@ -195,7 +204,7 @@ func (c *epollConn) readIntoTarget() bool {
 	if l.advance(n) {
 		c.target = nil
 		c.borrowBuffer()
-		c.deliver(nil)
+		c.serve(nil)
 	}
 	return !c.closed
 }
@@ -339,6 +348,7 @@ func (c *epollConn) close() {
 		return
 	}
 	c.closed = true
+	c.loop.closesInProgress++
 	c.loop.remove(c)
 	if c.tls != nil {
 		_ = c.tls.tls.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
@@ -351,6 +361,7 @@ func (c *epollConn) close() {
 	if c.session != nil {
 		c.session.Closed()
 	}
+	c.loop.closesInProgress--
 }
 
 // detach implements connDriver.

@@ -83,6 +83,9 @@ type Options struct {
 	// DedicatedProcs indicates that GOMAXPROCS has been raised by one per loop, so a loop may keep its processor while
 	// it waits for events.
 	DedicatedProcs bool
+	// Supervised indicates that the caller runs the loops, through Driver.Runners. Otherwise the driver starts them,
+	// and every panic on them ends the process. A supervised driver cannot be nested in Outer.
+	Supervised bool
 	// Log, if not nil, is the log whose commit position gates output; see OutputGate.
 	Log *changelog.Log
 	// Outer is a driver that runs this driver's iterations while they are short and it is not stalled itself. It is
@@ -104,9 +107,8 @@ type Driver interface {
 	// Workers returns the worker of each event loop. It returns nil for the portable driver, in which every connection
 	// has its own loop.
 	Workers() []any
-	// CloseHeldConns closes the connections whose output is waiting for a commit. The outcome of their commands is
-	// unknown.
-	CloseHeldConns()
+	// Runners returns the Runner of each event loop. The portable driver has a single one for all its connections.
+	Runners() []Runner
 	// Close sends whatever output the sockets accept promptly, closes all connections, and waits until all sessions are
 	// closed.
 	Close()

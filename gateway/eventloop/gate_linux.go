@@ -49,15 +49,13 @@ func (h *heldConns) release(log *changelog.Log) {
 	}
 }
 
-// CloseHeldConns implements Driver.
-func (d *Epoll) CloseHeldConns() {
-	for _, l := range d.loops {
-		l.post(func() {
-			l.held.drain(func(c *epollConn) {
-				if c.registered = false; !c.closed && c.held != nil {
-					c.close()
-				}
-			})
+// CloseHeldConns implements Runner.
+func (l *loop) CloseHeldConns() {
+	l.post(func() {
+		l.held.drain(func(c *epollConn) {
+			if c.registered = false; !c.closed && c.held != nil {
+				c.close()
+			}
 		})
-	}
+	})
 }

@@ -47,7 +47,9 @@ func TestCloseHeldConns(t *testing.T) {
 		if n, err := conn.Read(b); n != 0 || err == io.EOF {
 			t.Errorf("portable %v: read %d bytes (error %v), want the reply to be held", portable, n, err)
 		}
-		d.CloseHeldConns()
+		for _, r := range d.Runners() {
+			r.CloseHeldConns()
+		}
 		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		if n, err := conn.Read(b); n != 0 || err != io.EOF {
 			t.Errorf("portable %v: read %d bytes (error %v), want EOF", portable, n, err)

@@ -120,9 +120,26 @@ func (d *Portable) Adopt(sock net.Conn, _ any, open Opener) error {
 // Workers implements Driver.
 func (d *Portable) Workers() []any { return nil }
 
+// Runners implements Driver.
+func (d *Portable) Runners() []Runner { return []Runner{d} }
+
+// Run implements Runner. It only waits, because connections run on their own goroutines.
+func (d *Portable) Run() *Failure {
+	<-d.stop
+	d.wg.Wait()
+	return nil
+}
+
 // Close implements Driver.
 func (d *Portable) Close() {
+	d.Stop()
+	d.wg.Wait()
+}
+
+// Stop implements Runner.
+func (d *Portable) Stop() {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	if !d.closed {
 		d.closed = true
 		close(d.stop)
@@ -130,8 +147,6 @@ func (d *Portable) Close() {
 			l.Close()
 		}
 	}
-	d.mu.Unlock()
-	d.wg.Wait()
 }
 
 // portableConn is a connection that is served by its own goroutines.
@@ -374,7 +389,7 @@ func (c *portableConn) gateOutput() {
 	}
 }
 
-// CloseHeldConns implements Driver.
+// CloseHeldConns implements Runner.
 func (d *Portable) CloseHeldConns() {
 	d.held.Range(func(c, _ any) bool {
 		conn := c.(*portableConn)

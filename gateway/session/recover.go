@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -48,3 +49,11 @@ func (r *router) replaceWithError(out *reply.Writer, start int, reason reply.Err
 	out.Buf = out.Buf[:start]
 	out.Error(reason)
 }
+
+// Abandon implements eventloop.Disposable. It releases what Data releases when it returns normally.
+func (s *Session) Abandon() {
+	s.router.unlockShard()
+	s.w.lookahead.reset()
+}
+
+var _ eventloop.Disposable = (*Session)(nil)

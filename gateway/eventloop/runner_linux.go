@@ -1,0 +1,69 @@
+package eventloop
+
+import (
+	"runtime/debug"
+	"slices"
+)
+
+// Runners implements Driver.
+func (d *Epoll) Runners() []Runner {
+	all := make([]Runner, len(d.loops))
+	for i, l := range d.loops {
+		all[i] = l
+	}
+	return all
+}
+
+// Run implements Runner.
+func (l *loop) Run() (failure *Failure) {
+	defer func() {
+		// Do not call recover for any other panic, so that it ends the process at once and with its own stack trace.
+		if l.recoverable() {
+			failure = &Failure{Panic: recover(), Stack: debug.Stack(), Client: l.serving.Remote}
+			failure.Closed = l.reset()
+		}
+	}()
+	l.run()
+	return nil
+}
+
+// Stop implements Runner.
+func (l *loop) Stop() { l.post(func() { l.stopping = true }) }
+
+// recoverable reports whether the loop was interrupted in a call to a Disposable session. It is false if a connection
+// was being closed, because that connection's resources can no longer be released.
+func (l *loop) recoverable() bool {
+	if l.serving == nil || l.closesInProgress > 0 {
+		return false
+	}
+	_, ok := l.serving.session.(Disposable)
+	return ok
+}
+
+// reset prepares the loop to run again after a recoverable panic, and returns the number of connections that it closed.
+//
+// It closes every connection, because the interrupted iteration has consumed edge-triggered events and input that it
+// did not deliver. The failed connection goes first, because closing another one can flush its incomplete output.
+func (l *loop) reset() (closed int) {
+	failed := l.serving
+	l.serving, closed = nil, len(l.conns)-len(l.free)
+	failed.session.(Disposable).Abandon()
+	failed.close()
+	for _, c := range l.conns {
+		if c != nil {
+			c.close()
+		}
+	}
+	l.pending, l.held.connList, l.batch = connList{}, connList{}, readBatch{}
+	l.writeBuf = make([]byte, 0, writeBufferSize)
+
+	// Posted functions must not be lost, because they drive transactions that hold locks. Posting one more also makes
+	// the next run start with an iteration, which sends whatever the closed sessions have left for other nodes.
+	l.mu.Lock()
+	notRun := slices.DeleteFunc(l.postedSpare, func(f func()) bool { return f == nil })
+	l.posted, l.postedSpare = append(notRun, l.posted...), nil
+	l.wakePending.Store(false)
+	l.mu.Unlock()
+	l.post(func() {})
+	return closed
+}

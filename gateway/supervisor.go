@@ -1,0 +1,110 @@
+package gateway
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// The node is stopped when one gateway actor fails maxFailures times within failureWindow.
+const (
+	maxFailures   = 5
+	failureWindow = time.Minute
+)
+
+// Options configures the gateway actors.
+type Options struct {
+	System *system.System
+	Server *session.Server
+	Loops  eventloop.Options
+	// Escalate is called when a loop keeps failing. It must begin to shut the node down, without blocking, and may be
+	// called more than once. The loop is still restarted, because the node needs it to hand off its shards.
+	Escalate func(error)
+}
+
+// Supervisor is the running parent of a node's gateway actors.
+type Supervisor struct {
+	driver     eventloop.Driver
+	root       *actor.RootContext
+	pid        *actor.PID
+	stopTicker func()
+	stopped    chan struct{}
+}
+
+// Start creates the event loops and spawns a gateway actor for each of them.
+func Start(o Options) (*Supervisor, error) {
+	o.Loops.Supervised = true
+	driver, err := eventloop.New(o.Loops, o.Server, func() int { return o.Server.Limits.Load().KeepAlive })
+	if err != nil {
+		return nil, err
+	}
+	s := &Supervisor{driver: driver, root: o.System.Root, stopped: make(chan struct{})}
+	parent := &supervisorActor{loops: driver.Runners(), server: o.Server, escalate: o.Escalate, stopped: s.stopped}
+	s.pid = s.root.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return parent }), "gateways")
+	s.stopTicker = startTicker(s.root, s.pid)
+	return s, nil
+}
+
+// Driver returns the driver through which connections are handed to the loops. Use Stop instead of closing it.
+func (s *Supervisor) Driver() eventloop.Driver { return s.driver }
+
+// Stop stops the gateway actors, which flush pending replies, and waits until all sessions are closed.
+func (s *Supervisor) Stop() {
+	s.stopTicker()
+	s.root.Stop(s.pid)
+	<-s.stopped
+}
+
+// supervisorActor spawns the gateway actors, passes ticks on to them, and decides what happens when one fails.
+type supervisorActor struct {
+	loops    []eventloop.Runner
+	server   *session.Server
+	escalate func(error)
+	stopping bool
+	stopped  chan<- struct{} // closed once all children have stopped
+}
+
+// Receive implements actor.Actor.
+func (s *supervisorActor) Receive(ctx actor.Context) {
+	switch ctx.Message().(type) {
+	case *actor.Started:
+		for i, loop := range s.loops {
+			child := &gatewayActor{loop: loop, server: s.server} // shared by all incarnations of the actor
+			ctx.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return child }), "gateway-"+strconv.Itoa(i))
+		}
+	case tick:
+		for _, child := range ctx.Children() {
+			ctx.Forward(child)
+		}
+	case *actor.Stopping:
+		s.stopping = true
+	case *actor.Stopped:
+		close(s.stopped)
+	}
+}
+
+// HandleFailure implements actor.SupervisorStrategy. It restarts only the failed actor, because a recoverable
+// failure does not affect the other loops.
+func (s *supervisorActor) HandleFailure(
+	sys *actor.ActorSystem, parent actor.Supervisor, child *actor.PID, history *actor.RestartStatistics, reason, _ any,
+) {
+	if s.stopping {
+		return // the child has been told to stop, and a restart would revive it
+	}
+	if history.NumberOfFailures(failureWindow) == 0 {
+		history.Reset() // bounds the history
+	}
+	history.Fail()
+	parent.RestartChildren(child)
+	if n := history.NumberOfFailures(failureWindow); n >= maxFailures {
+		sys.Logger().Error("event loop keeps failing; shutting down the node", "actor", child.Id, "failures", n)
+		s.escalate(fmt.Errorf("the node stopped because an event loop failed %d times within %.0f s (%v); "+
+			"restart it, and report this bug with the stack traces in the log", n, failureWindow.Seconds(), reason))
+	}
+}
