@@ -23,7 +23,8 @@ type Maintenance struct {
 // StartMaintenance calls work every TickInterval, with the time and the sequence number of the tick. Calls do not
 // overlap.
 func StartMaintenance(sys *system.System, work func(now time.Time, n int)) (*Maintenance, error) {
-	props := actor.PropsFromProducer(func() actor.Actor { return &maintenanceActor{work: work} }, system.AlwaysRestart())
+	produce := func() actor.Actor { return &maintenanceActor{work: work} }
+	props := actor.PropsFromProducer(produce, system.AlwaysRestart())
 	pid, err := sys.Root.SpawnNamed(props, "maintenance")
 	if err != nil {
 		return nil, fmt.Errorf("start maintenance actor: %w", err)

@@ -1,0 +1,65 @@
+package downstream
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+func TestReplconfOptions(t *testing.T) {
+	var link session.ReplicationLink
+	for option, value := range map[string]string{
+		"capa": "anything", "IP-Address": "replica.test", "listening-port": "6380", "rdb-only": "1",
+		"rdb-filter-only": "functions",
+	} {
+		if err := configure(&link, []byte(option), []byte(value)); err != "" {
+			t.Errorf("%s: %s", option, err)
+		}
+	}
+	if link.Host != "replica.test" || link.Port != 6380 || !link.RDBOnly || !link.NoKeys {
+		t.Errorf("got %+v", link)
+	}
+	for _, tc := range []struct{ option, value, want string }{
+		{"ip-address", strings.Repeat("a", maxHost+1), "too long: 256 bytes"},
+		{"listening-port", "x", "not an integer"},
+		{"rdb-only", "2", "out of range"},
+		{"rdb-filter-only", "functions keys", "Unsupported rdb-filter-only option: keys"},
+		{"colour", "red", "Unrecognized REPLCONF option: colour"},
+	} {
+		if err := configure(&link, []byte(tc.option), []byte(tc.value)); !strings.Contains(string(err), tc.want) {
+			t.Errorf("%s: got %q, want %q", tc.option, err, tc.want)
+		}
+	}
+}
+
+func TestFullOrPartialSync(t *testing.T) {
+	x := New(&session.Server{}, nil, nil)
+	defer x.Stop()
+	first, resumes := x.register(&session.Session{ID: 1}, true, noStream, -2)
+	if resumes || len(first.stream.id) != 40 {
+		t.Fatalf("a new follower got stream %q, resumes = %v", first.stream.id, resumes)
+	}
+	s := first.stream
+	x.streams[s.id] = s
+	mustAdd(t, s, "abcd", 1)
+	x.acknowledge(first.session, []byte("2"))
+	for _, tc := range []struct {
+		name, id         string
+		offset           int64
+		rdbOnly, resumes bool
+	}{
+		{"within the backlog", s.id, 3, false, true},
+		{"before the backlog", s.id, 1, false, false},
+		{"beyond the backlog", s.id, 5, false, false},
+		{"unknown ID", newID(), 3, false, false},
+		{"snapshot only", s.id, 3, true, false},
+	} {
+		client := &session.Session{ID: 2}
+		client.Link = &session.ReplicationLink{RDBOnly: tc.rdbOnly}
+		r, resumes := x.register(client, true, tc.id, tc.offset)
+		if resumes != tc.resumes || (r.stream == s) != tc.resumes || (r.stream == nil) != tc.rdbOnly {
+			t.Errorf("%s: resumes = %v with stream %p; the existing one is %p", tc.name, resumes, r.stream, s)
+		}
+	}
+}
