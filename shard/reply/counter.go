@@ -50,6 +50,10 @@ func (c *Counter) Feed(p []byte) (int, error) {
 		if c.pending == 0 {
 			c.pending = 1
 		}
+		if isWellFramed(line) && (line[0] == '+' || line[0] == ':') { // the most common replies avoid a call
+			c.finishElement()
+			continue
+		}
 		switch f, n := parseHeader(line); {
 		case f == formLine:
 			if line[0] == '-' {

@@ -35,10 +35,13 @@ const (
 	formAggregate      // n values
 )
 
+// isWellFramed reports whether a line that ends in LF has a type byte and ends in CRLF.
+func isWellFramed(line []byte) bool { return len(line) >= 3 && line[len(line)-2] == '\r' }
+
 // parseHeader parses the first line of a value, including its CRLF. It is the grammar that Read, Skip and Counter
 // share. An attribute counts the reply that it describes as its last element.
 func parseHeader(line []byte) (f form, n int64) {
-	if len(line) < 3 || line[len(line)-2] != '\r' {
+	if !isWellFramed(line) {
 		return formInvalid, 0
 	}
 	switch line[0] {
