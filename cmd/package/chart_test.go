@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -47,6 +48,7 @@ type podSpec struct {
 				SecretKeyRef struct{ Name, Key string }
 			}
 		}
+		Ports          []struct{ Name string }
 		ReadinessProbe struct {
 			HTTPGet struct {
 				Path string
@@ -61,13 +63,15 @@ type podSpec struct {
 	}
 }
 
+var validPortName = regexp.MustCompile(`^[a-z0-9-]{1,15}$`)
+
 // kubernetes runs the chart's pods as processes. As in a real cluster, each new pod gets a new address, here on the
 // loopback interface.
 type kubernetes struct {
 	t                    *testing.T
 	values, port, claims string
 	secrets              map[string]map[string][]byte
-	set                  object
+	statefulSet          object
 	pods                 []*process
 	network, addresses   int
 
@@ -77,7 +81,8 @@ type kubernetes struct {
 
 // upgrade simulates helm upgrade --install and the StatefulSet controller, except that it does not replace pods.
 func (k *kubernetes) upgrade(replicas int) {
-	text := output(k.t, "helm", "template", "troupe", "chart", fmt.Sprint("--is-upgrade=", len(k.pods) > 0), fmt.Sprint("--set=replicas=", replicas), "--set", k.values)
+	text := output(k.t, "helm", "template", "troupe", "chart",
+		fmt.Sprint("--is-upgrade=", len(k.pods) > 0), fmt.Sprint("--set=replicas=", replicas), "--set", k.values)
 	for document := range strings.SplitSeq(text, "\n---\n") {
 		var o object
 		check(k.t, yaml.Unmarshal([]byte(document), &o))
@@ -85,22 +90,22 @@ func (k *kubernetes) upgrade(replicas int) {
 		case o.Kind == "Secret" && k.secrets[o.Metadata.Name] == nil: // the chart reuses existing secrets
 			k.secrets[o.Metadata.Name] = o.Data
 		case o.Kind == "StatefulSet":
-			k.set = o
+			k.statefulSet = o
 		case o.Kind == "Job":
 			k.run(&o.Spec.Template.Spec, o.Metadata.Name, "").wait(k.t)
 		}
 	}
-	stay := min(len(k.pods), k.set.Spec.Replicas)
-	for _, p := range k.pods[stay:] {
+	kept := min(len(k.pods), k.statefulSet.Spec.Replicas)
+	for _, p := range k.pods[kept:] {
 		check(k.t, p.Process.Signal(syscall.SIGTERM))
 	}
-	for _, p := range k.pods[stay:] {
+	for _, p := range k.pods[kept:] {
 		p.wait(k.t)
 	}
 	k.mu.Lock()
-	k.pods, k.ips = k.pods[:stay], k.ips[:stay]
+	k.pods, k.ips = k.pods[:kept], k.ips[:kept]
 	var added []int
-	for i := stay; i < k.set.Spec.Replicas; i++ {
+	for i := kept; i < k.statefulSet.Spec.Replicas; i++ {
 		k.pods, k.ips, added = append(k.pods, nil), append(k.ips, ""), append(added, i)
 	}
 	k.mu.Unlock()
@@ -115,9 +120,9 @@ func (k *kubernetes) create(pods ...int) {
 		k.ips[i] = fmt.Sprintf("127.77.%d.%d", k.network, k.addresses)
 	}
 	k.mu.Unlock()
-	spec := &k.set.Spec.Template.Spec
+	spec := &k.statefulSet.Spec.Template.Spec
 	for _, i := range pods {
-		k.pods[i] = k.run(spec, fmt.Sprint(k.set.Metadata.Name, "-", i), k.ips[i])
+		k.pods[i] = k.run(spec, fmt.Sprint(k.statefulSet.Metadata.Name, "-", i), k.ips[i])
 	}
 	probe := spec.Containers[0].ReadinessProbe.HTTPGet
 	for _, i := range pods {
@@ -138,15 +143,22 @@ func (k *kubernetes) create(pods ...int) {
 
 // run starts a pod's command with its environment. Directories stand in for volumes, and addresses for service names.
 func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
-	c, cmd := &spec.Containers[0], exec.Command(built.program)
+	c, cmd := &spec.Containers[0], exec.Command(built.binary)
 	if c.Image != "troupe:"+built.version {
 		k.t.Errorf("the chart uses the image %s, but the version is %s", c.Image, built.version)
+	}
+	for _, port := range c.Ports {
+		if !validPortName.MatchString(port.Name) {
+			k.t.Errorf("Kubernetes rejects the port name %q", port.Name)
+		}
 	}
 	cmd.Dir, cmd.Env = k.t.TempDir(), slices.Clone(imageEnv)
 	replace := []string{"--host=troupe", "--host=" + k.ips[len(k.ips)-1]}
 	for _, e := range c.Env {
 		secret := e.ValueFrom.SecretKeyRef
-		value := map[string]string{"metadata.name": name, "status.podIP": ip, "": string(k.secrets[secret.Name][secret.Key])}[e.ValueFrom.FieldRef.FieldPath]
+		value := map[string]string{
+			"metadata.name": name, "status.podIP": ip, "": string(k.secrets[secret.Name][secret.Key]),
+		}[e.ValueFrom.FieldRef.FieldPath]
 		cmd.Env, replace = append(cmd.Env, e.Name+"="+value), append(replace, "$("+e.Name+")", value)
 	}
 	for _, m := range c.VolumeMounts {
@@ -172,7 +184,8 @@ func (k *kubernetes) run(spec *podSpec, name, ip string) *process {
 
 // client returns a client that connects to a random pod, like a Kubernetes service.
 func (k *kubernetes) client() *redis.Client {
-	c := redis.NewClient(&redis.Options{Password: string(k.secrets["troupe-auth"]["password"]), ReadTimeout: patience,
+	c := redis.NewClient(&redis.Options{Password: string(k.secrets["troupe-auth"]["password"]),
+		ReadTimeout: waitTimeout,
 		Dialer: func(context.Context, string, string) (net.Conn, error) {
 			k.mu.Lock()
 			defer k.mu.Unlock()
@@ -182,8 +195,8 @@ func (k *kubernetes) client() *redis.Client {
 	return c
 }
 
-// even waits until the cluster's nodes are exactly the pods and the shards are balanced.
-func (k *kubernetes) even(client *redis.Client) {
+// awaitBalanced waits until the cluster's nodes are exactly the pods and the shards are balanced.
+func (k *kubernetes) awaitBalanced(client *redis.Client) {
 	k.t.Helper()
 	await(k.t, func() error {
 		var st struct{ Nodes []struct{ Shards int } }
@@ -201,31 +214,33 @@ func (k *kubernetes) even(client *redis.Client) {
 // Pods form a cluster and survive a rolling restart and scaling in both directions, without losing an acknowledged
 // write.
 func TestChart(t *testing.T) {
-	need(t, "helm")
-	output(t, "helm", "lint", "--strict", "chart", "--set", "metrics.serviceMonitor.enabled=true,persistence.storageClass=fast")
-	for network, disks := range []bool{true, false} {
-		t.Run(fmt.Sprint("disks-", disks), func(t *testing.T) {
+	requireTools(t, "helm")
+	output(t, "helm", "lint", "--strict", "chart",
+		"--set", "metrics.serviceMonitor.enabled=true,persistence.storageClass=fast")
+	for network, persistent := range []bool{true, false} {
+		t.Run(fmt.Sprint("persistent-", persistent), func(t *testing.T) {
 			t.Parallel()
 			ports := freePorts(t, 6)
-			k := &kubernetes{t: t, port: ports[0], claims: t.TempDir(), network: network, secrets: map[string]map[string][]byte{},
-				values: fmt.Sprint("bind=$(POD_IP),config.maxmemory=1gb,persistence.enabled=", disks)}
-			for i, name := range []string{"redis", "slots", "console", "gossip", "actor", "stream"} {
+			k := &kubernetes{t: t, port: ports[0], claims: t.TempDir(), network: network,
+				secrets: map[string]map[string][]byte{},
+				values:  fmt.Sprint("bind=$(POD_IP),config.maxmemory=1gb,persistence.enabled=", persistent)}
+			for i, name := range []string{"redis", "clusterMode", "console", "gossip", "actor", "peer"} {
 				k.values += fmt.Sprintf(",ports.%s=%s", name, ports[i])
 			}
 			k.upgrade(3)
 			client := k.client()
-			written := write(t, client)
-			k.even(client)
+			written := startWriter(t, client)
+			k.awaitBalanced(client)
 			for i, p := range slices.Backward(k.pods) {
 				p.stop(t)
 				k.create(i)
 			}
 			for _, replicas := range []int{4, 2, 3} {
 				k.upgrade(replicas)
-				k.even(client)
+				k.awaitBalanced(client)
 			}
 			keys := written()
-			if disks { // kill all pods and restart them at new addresses
+			if persistent { // kill all pods and restart them at new addresses
 				for _, p := range k.pods {
 					check(t, p.Process.Kill())
 					<-p.done
@@ -244,13 +259,13 @@ func TestChart(t *testing.T) {
 	}
 }
 
-// write writes keys until stop is called. stop returns the keys whose writes were acknowledged.
-func write(t *testing.T, client *redis.Client) (stop func() []string) {
+// startWriter writes keys until stop is called. stop returns the keys whose writes were acknowledged.
+func startWriter(t *testing.T, client *redis.Client) (stop func() []string) {
 	var keys []string
-	var over atomic.Bool
+	var stopped atomic.Bool
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for i := 0; !over.Load() && t.Context().Err() == nil; i++ {
+		for i := 0; !stopped.Load() && t.Context().Err() == nil; i++ {
 			if a, b := fmt.Sprint("a", i), fmt.Sprint("b", i); client.MSet(t.Context(), a, i, b, i).Err() == nil {
 				keys = append(keys, a, b)
 			}
@@ -258,7 +273,7 @@ func write(t *testing.T, client *redis.Client) (stop func() []string) {
 		}
 	})
 	return func() []string {
-		over.Store(true)
+		stopped.Store(true)
 		writer.Wait()
 		return keys
 	}

@@ -26,16 +26,23 @@ func (r *release) image() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files)), nil }, tarball.WithCompressedCaching)
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files)), nil }
+	layer, err := tarball.LayerFromOpener(open, tarball.WithCompressedCaching)
 	if err != nil {
 		return "", err
 	}
-	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: r.arch, RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{
+	config := v1.Config{
 		Entrypoint: []string{"/bin/troupe"}, User: fmt.Sprintf("%d:%[1]d", nonroot), WorkingDir: "/data",
 		Env:          imageEnv,
 		ExposedPorts: map[string]struct{}{"6379/tcp": {}, "9121/tcp": {}}, Volumes: map[string]struct{}{"/data": {}},
-		Labels: map[string]string{"org.opencontainers.image.version": r.version, "org.opencontainers.image.licenses": "Apache-2.0"},
-	}})
+		Labels: map[string]string{
+			"org.opencontainers.image.version":  r.version,
+			"org.opencontainers.image.licenses": "Apache-2.0",
+		},
+	}
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: "linux", Architecture: r.arch, RootFS: v1.RootFS{Type: "layers"}, Config: config,
+	})
 	if err != nil {
 		return "", err
 	}
@@ -59,8 +66,9 @@ func (r *release) imageFiles() ([]byte, error) {
 		mode       int64
 		owner      int
 	}{
-		{"bin/", "", 0o755, 0}, {"bin/troupe", r.program, 0o755, 0}, {"LICENSE", filepath.Join(root, "LICENSE"), 0o644, 0},
-		{"etc/", "", 0o755, 0}, {"etc/ssl/", "", 0o755, 0}, {"etc/ssl/cert.pem", r.authorities, 0o644, 0},
+		{"bin/", "", 0o755, 0}, {"bin/troupe", r.binary, 0o755, 0},
+		{"LICENSE", filepath.Join(root, "LICENSE"), 0o644, 0},
+		{"etc/", "", 0o755, 0}, {"etc/ssl/", "", 0o755, 0}, {"etc/ssl/cert.pem", r.caBundle, 0o644, 0},
 		{"data/", "", 0o750, nonroot}, {"tmp/", "", 0o1777, 0},
 	} {
 		var content []byte
@@ -70,7 +78,8 @@ func (r *release) imageFiles() ([]byte, error) {
 				return nil, err
 			}
 		}
-		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(content))}); err != nil {
+		header := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(content))}
+		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
 		if _, err := w.Write(content); err != nil {

@@ -21,33 +21,34 @@ const root = "../.."
 
 // release is a built binary to be packaged.
 type release struct {
-	program, version, arch string
-	out                    string // output directory
-	authorities            string // PEM file with the CA certificates for the image
+	binary, version, arch string
+	out                   string // output directory
+	caBundle              string // PEM file with the CA certificates for the image
 }
 
 // formats maps each format to a function that builds the package and returns its path.
 var formats = map[string]func(*release) (string, error){
-	"deb":   func(r *release) (string, error) { return r.system("deb") },
-	"rpm":   func(r *release) (string, error) { return r.system("rpm") },
+	"deb":   func(r *release) (string, error) { return r.systemPackage("deb") },
+	"rpm":   func(r *release) (string, error) { return r.systemPackage("rpm") },
 	"image": (*release).image,
 }
 
-const usualAuthorities = "/etc/ssl/certs/ca-certificates.crt"
+const defaultCABundle = "/etc/ssl/certs/ca-certificates.crt"
 
 func main() {
 	var r release
 	flag.StringVar(&r.arch, "arch", runtime.GOARCH, "target architecture: amd64 or arm64")
 	flag.StringVar(&r.out, "out", filepath.Join(root, "dist"), "output `directory` for the packages")
-	flag.StringVar(&r.authorities, "authorities", usualAuthorities, "PEM `file` with the CA certificates that the image trusts, for example for webhooks")
+	flag.StringVar(&r.caBundle, "ca-bundle", defaultCABundle,
+		"PEM `file` with the CA certificates that the image trusts, for example for webhooks")
 	flag.Parse()
-	if err := r.pack(flag.Args()); err != nil {
+	if err := r.buildPackages(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func (r *release) pack(names []string) (err error) {
+func (r *release) buildPackages(names []string) (err error) {
 	if len(names) == 0 {
 		return errors.New("no format given; usage: go run -C cmd/package . deb rpm image")
 	}
@@ -81,8 +82,8 @@ func (r *release) build() error {
 	if found == nil {
 		return errors.Join(errors.New("cannot find the version; run this command as go run -C cmd/package"), err)
 	}
-	r.version, r.program = string(found[1]), filepath.Join(r.out, "troupe-linux-"+r.arch)
-	cmd := exec.Command("go", "build", "-C", root, "-trimpath", "-ldflags=-s", "-o", r.program, "./cmd/troupe")
+	r.version, r.binary = string(found[1]), filepath.Join(r.out, "troupe-linux-"+r.arch)
+	cmd := exec.Command("go", "build", "-C", root, "-trimpath", "-ldflags=-s", "-o", r.binary, "./cmd/troupe")
 	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+r.arch), os.Stderr
 	return cmd.Run()
 }

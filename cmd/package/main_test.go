@@ -15,10 +15,10 @@ import (
 )
 
 // built is the binary that all tests package.
-var built = release{arch: runtime.GOARCH, authorities: usualAuthorities}
+var built = release{arch: runtime.GOARCH, caBundle: defaultCABundle}
 
-// patience is a timeout that is generous even on a busy machine.
-const patience = 2 * time.Minute
+// waitTimeout is a timeout that is generous even on a busy machine.
+const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	var err error
@@ -39,8 +39,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// need skips the test if a tool is missing, or fails it if TROUPE_REQUIRE_CLIENTS is set.
-func need(t *testing.T, tools ...string) {
+// requireTools skips the test if a tool is missing, or fails it if TROUPE_REQUIRE_CLIENTS is set.
+func requireTools(t *testing.T, tools ...string) {
 	t.Helper()
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil && os.Getenv("TROUPE_REQUIRE_CLIENTS") == "1" {
@@ -54,21 +54,21 @@ func need(t *testing.T, tools ...string) {
 // output runs a program that must succeed, and returns its standard output.
 func output(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	var complaints bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := exec.Command(program, args...)
-	cmd.Stderr = &complaints
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s %v: %v\n%s%s", program, args, err, out, &complaints)
+		t.Fatalf("%s %v: %v\n%s%s", program, args, err, out, &stderr)
 	}
 	return string(out)
 }
 
 // await polls until the function returns nil.
-func await(t *testing.T, look func() error) {
+func await(t *testing.T, condition func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		if err := look(); err == nil {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
+		if err := condition(); err == nil {
 			return
 		} else if time.Now().After(end) {
 			t.Fatal(err)
@@ -95,8 +95,8 @@ type process struct {
 
 func start(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
+	var combined bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &combined, &combined
 	check(t, cmd.Start())
 	p := &process{cmd, make(chan struct{})}
 	go func() {
@@ -106,7 +106,7 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		if <-p.done; t.Failed() {
-			t.Logf("%v wrote:\n%s", cmd.Args, &said)
+			t.Logf("%v wrote:\n%s", cmd.Args, &combined)
 		}
 	})
 	return p
@@ -117,7 +117,7 @@ func (p *process) wait(t *testing.T) {
 	t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		_ = p.Process.Signal(syscall.SIGQUIT) // make it dump its goroutines
 		<-p.done
 		t.Fatal("the process did not exit")

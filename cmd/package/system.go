@@ -10,10 +10,11 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers the format
 )
 
-// system builds a deb or an rpm from system/nfpm.yaml.
-func (r *release) system(format string) (string, error) {
-	known := map[string]string{"PROGRAM": r.program, "VERSION": r.version, "ARCH": r.arch}
-	config, err := nfpm.ParseFileWithEnvMapping("system/nfpm.yaml", func(name string) string { return known[name] })
+// systemPackage builds a deb or an rpm from system/nfpm.yaml.
+func (r *release) systemPackage(format string) (string, error) {
+	variables := map[string]string{"BINARY": r.binary, "VERSION": r.version, "ARCH": r.arch}
+	lookup := func(name string) string { return variables[name] }
+	config, err := nfpm.ParseFileWithEnvMapping("system/nfpm.yaml", lookup)
 	if err != nil {
 		return "", err
 	}

@@ -19,10 +19,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// inPlace checks the paths, modes and owners in a package's file listing.
-func inPlace(t *testing.T, listing string) {
-	for _, want := range []string{`-rwxr-xr-x .*root.*/usr/bin/troupe`, `-rw-r--r-- .*root.*/usr/lib/systemd/system/troupe.service`,
-		`-rw-r----- .*troupe.*/etc/troupe/troupe.conf`, `drwxr-x--- .*troupe.*/var/lib/troupe`} {
+// checkListing checks the paths, modes and owners in a package's file listing.
+func checkListing(t *testing.T, listing string) {
+	for _, want := range []string{
+		`-rwxr-xr-x .*root.*/usr/bin/troupe`, `-rw-r--r-- .*root.*/usr/lib/systemd/system/troupe.service`,
+		`-rw-r----- .*troupe.*/etc/troupe/troupe.conf`, `drwxr-x--- .*troupe.*/var/lib/troupe`,
+	} {
 		if !regexp.MustCompile(want).MatchString(listing) {
 			t.Errorf("%s is not in\n%s", want, listing)
 		}
@@ -30,10 +32,10 @@ func inPlace(t *testing.T, listing string) {
 }
 
 func TestRPM(t *testing.T) {
-	need(t, "rpm")
-	file, err := built.system("rpm")
+	requireTools(t, "rpm")
+	file, err := built.systemPackage("rpm")
 	check(t, err)
-	inPlace(t, output(t, "rpm", "-qplv", file))
+	checkListing(t, output(t, "rpm", "-qplv", file))
 	if got := output(t, "rpm", "-qpc", file); got != "/etc/troupe/troupe.conf\n" {
 		t.Errorf("configuration files: %q", got)
 	}
@@ -41,10 +43,10 @@ func TestRPM(t *testing.T) {
 
 // TestDeb unpacks the deb and, in place of systemd, runs the unit's command with the unit's limits.
 func TestDeb(t *testing.T) {
-	need(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
-	file, err := built.system("deb")
+	requireTools(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
+	file, err := built.systemPackage("deb")
 	check(t, err)
-	inPlace(t, output(t, "dpkg-deb", "--contents", file))
+	checkListing(t, output(t, "dpkg-deb", "--contents", file))
 	dir, ports := t.TempDir(), freePorts(t, 2)
 	output(t, "dpkg-deb", "--extract", file, dir)
 	unitFile, unit := dir+"/usr/lib/systemd/system/troupe.service", map[string]string{}
@@ -54,28 +56,38 @@ func TestDeb(t *testing.T) {
 	}
 	output(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unitFile)
 
-	here := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf("\nport %s\nconsole-port %s\ncluster deb-%[1]s\ncluster-mode-port 0\ngossip-port 0\nactor-port 0\npeer-port 0", ports[0], ports[1]))
+	relocate := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf(`
+port %s
+console-port %s
+cluster deb-%[1]s
+cluster-mode-port 0
+gossip-port 0
+actor-port 0
+peer-port 0`, ports[0], ports[1]))
 	// The package's postinst script generates the secret. Adapt it so that it skips systemd and keeps the current user
 	// as the file's owner.
-	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd", "troupe:troupe", fmt.Sprint(os.Geteuid()))
+	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd",
+		"troupe:troupe", fmt.Sprint(os.Geteuid()))
 	output(t, "sh", "-c", script.Replace(output(t, "dpkg-deb", "--info", file, "postinst")))
 	conf := dir + "/etc/troupe/troupe.conf"
-	check(t, os.WriteFile(conf, []byte(here.Replace(output(t, "cat", conf))), 0o600))
+	check(t, os.WriteFile(conf, []byte(relocate.Replace(output(t, "cat", conf))), 0o600))
 	manager, err := net.ListenPacket("unixgram", dir+"/notify")
 	check(t, err)
 	defer manager.Close()
-	var most syscall.Rlimit
-	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &most))
-	_, err = fmt.Sscan(unit["LimitNOFILE"], &most.Cur)
+	var fileLimit syscall.Rlimit
+	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &fileLimit))
+	_, err = fmt.Sscan(unit["LimitNOFILE"], &fileLimit.Cur)
 	check(t, err)
 
 	for run := range int64(2) {
-		limits := []string{fmt.Sprint("--nofile=", min(most.Cur, most.Max)), "setpriv", "--no-new-privs", "strace", "-DfAy", "-o", dir + "/calls"}
-		cmd := exec.Command("prlimit", append(limits, strings.Fields(here.Replace(" "+unit["ExecStart"]))...)...)
+		limits := []string{fmt.Sprint("--nofile=", min(fileLimit.Cur, fileLimit.Max)), "setpriv", "--no-new-privs",
+			"strace", "-DfAy", "-o", dir + "/calls"}
+		cmd := exec.Command("prlimit", append(limits, strings.Fields(relocate.Replace(" "+unit["ExecStart"]))...)...)
 		cmd.Dir, cmd.Env = "/", []string{"NOTIFY_SOCKET=" + dir + "/notify", "PATH=" + os.Getenv("PATH")}
 		node := start(t, cmd)
-		hears(t, manager, "READY=1")
-		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + ports[0], MaxRetries: -1, ReadTimeout: patience})
+		awaitNotification(t, manager, "READY=1")
+		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + ports[0], MaxRetries: -1,
+			ReadTimeout: waitTimeout})
 		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
 			t.Fatalf("start %d: %d, %v", run+1, n, err)
 		}
@@ -84,23 +96,23 @@ func TestDeb(t *testing.T) {
 		}
 		check(t, client.Close())
 		node.stop(t)
-		hears(t, manager, "STOPPING=1")
+		awaitNotification(t, manager, "STOPPING=1")
 	}
-	staysInside(t, output(t, "cat", dir+"/calls"), unit, dir)
+	checkSandbox(t, output(t, "cat", dir+"/calls"), unit, dir)
 }
 
-// hears waits for a message to the service manager that starts with want.
-func hears(t *testing.T, manager net.PacketConn, want string) {
+// awaitNotification waits for a message to the service manager that starts with want.
+func awaitNotification(t *testing.T, manager net.PacketConn, want string) {
 	t.Helper()
-	check(t, manager.SetDeadline(time.Now().Add(patience)))
+	check(t, manager.SetDeadline(time.Now().Add(waitTimeout)))
 	for message := make([]byte, 4096); !strings.HasPrefix(string(message), want); {
 		_, _, err := manager.ReadFrom(message)
 		check(t, err)
 	}
 }
 
-// staysInside checks a system call trace against the unit's sandbox settings.
-func staysInside(t *testing.T, trace string, unit map[string]string, dir string) {
+// checkSandbox checks a system call trace against the unit's sandbox settings.
+func checkSandbox(t *testing.T, trace string, unit map[string]string, dir string) {
 	calls := []string{unit["SystemCallFilter"]}
 	for i := 0; i < len(calls); i++ {
 		if calls[i][0] == '@' {
@@ -110,10 +122,13 @@ func staysInside(t *testing.T, trace string, unit map[string]string, dir string)
 	}
 	for pattern, allowed := range map[string]func(string) bool{
 		`(?m)^\d+ +(\w+)\(`: func(call string) bool { return slices.Contains(calls, call) },
-		`socket\((AF_\w+)`:  func(family string) bool { return strings.Contains(unit["RestrictAddressFamilies"], family) },
-		`(PROT_[\w|]+)`:     func(rights string) bool { return !strings.Contains(rights, "PROT_EXEC") },
+		`socket\((AF_\w+)`: func(family string) bool {
+			return strings.Contains(unit["RestrictAddressFamilies"], family)
+		},
+		`(PROT_[\w|]+)`: func(rights string) bool { return !strings.Contains(rights, "PROT_EXEC") },
 		`openat.*O_(?:WRONLY|RDWR).*= \d+<(.*)>`: func(path string) bool {
-			return strings.HasPrefix(path, dir+"/var/lib/"+unit["StateDirectory"]) || strings.HasPrefix(path, dir+unit["ReadWritePaths"])
+			return strings.HasPrefix(path, dir+"/var/lib/"+unit["StateDirectory"]) ||
+				strings.HasPrefix(path, dir+unit["ReadWritePaths"])
 		},
 	} {
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(trace, -1)
@@ -131,12 +146,12 @@ func TestImage(t *testing.T) {
 	check(t, err)
 	image, err := tarball.ImageFromPath(file, nil)
 	check(t, err)
-	about, err := image.ConfigFile()
+	config, err := image.ConfigFile()
 	check(t, err)
 	if os.Geteuid() != 0 {
 		t.Skip("chroot requires root")
 	}
-	dir, port, c := t.TempDir(), freePorts(t, 1)[0], about.Config
+	dir, port, c := t.TempDir(), freePorts(t, 1)[0], config.Config
 	unpack := exec.Command("tar", "-xC", dir)
 	unpack.Stdin = mutate.Extract(image)
 	check(t, unpack.Run())
@@ -146,11 +161,12 @@ func TestImage(t *testing.T) {
 	check(t, err)
 	for run := range int64(2) {
 		node := start(t, &exec.Cmd{
-			Path: c.Entrypoint[0], Args: append(c.Entrypoint, "--bind=127.0.0.1", "--port="+port, "--cluster=image-"+port,
-				"--cluster-mode-port=0", "--console-port=0", "--gossip-port=0", "--actor-port=0", "--peer-port=0"), Env: c.Env, Dir: c.WorkingDir,
+			Path: c.Entrypoint[0], Env: c.Env, Dir: c.WorkingDir,
+			Args: append(c.Entrypoint, "--bind=127.0.0.1", "--port="+port, "--cluster=image-"+port,
+				"--cluster-mode-port=0", "--console-port=0", "--gossip-port=0", "--actor-port=0", "--peer-port=0"),
 			SysProcAttr: &syscall.SysProcAttr{Chroot: dir, Credential: &user},
 		})
-		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: patience})
+		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: waitTimeout})
 		await(t, func() error { return client.DBSize(t.Context()).Err() })
 		if n, err := client.Incr(t.Context(), "starts").Result(); n != run+1 {
 			t.Fatalf("start %d: %d, %v", run+1, n, err)

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: troupe
-description: A distributed store that any Redis client takes for one Redis. Its pods cluster by themselves.
+description: A distributed, Redis-compatible data store. The pods form a cluster automatically.
 type: application
 version: 0.1.0
 appVersion: 0.1.0

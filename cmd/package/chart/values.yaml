@@ -1,32 +1,32 @@
-# How many nodes there are. Change it with `helm upgrade`: new nodes get their share of the keys, and those that
-# go hand theirs over first. With three or more, any one may fail.
+# The number of nodes. Change it with `helm upgrade`: shards move to new nodes, and nodes are drained before they are
+# removed. A cluster of three or more nodes tolerates the failure of any one.
 replicas: 3
 
 image:
-  repository: troupe # where you have pushed the image
-  tag: "" # the chart's appVersion
+  repository: troupe # the repository that you pushed the image to
+  tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# These two count when the cluster is founded. No more nodes than shards can have keys.
+# These two apply only when the cluster is bootstrapped. The number of shards limits how many nodes can serve keys.
 shards: 16
 replicationFactor: 2
 
-# Other flags of `troupe node`, such as maxmemory: 2gb. Write numbers and yes or no in quotes.
+# Additional flags for `troupe node`, such as maxmemory: 2gb. Quote numbers, "yes" and "no".
 config: {}
 
-# Secrets that are not given are made at the first install, and kept. Tools that only render the chart
-# (helm template, Argo CD) would make new ones each time: give them both existingSecret.
+# Secrets that you do not provide are generated on the first install and then reused. Tools that only render the chart
+# (helm template, Argo CD) would generate new ones each time, so set both existingSecret values for them.
 auth:
   password: ""
-  existingSecret: "" # with the key password
-# Between nodes.
+  existingSecret: "" # must contain the key "password"
+# Authentication and encryption between nodes.
 tls:
-  existingSecret: "" # with cluster-secret (openssl rand -base64 32), ca.crt, tls.key, and tls.crt for this name:
-  name: troupe-node
+  existingSecret: "" # must contain cluster-secret (openssl rand -base64 32), ca.crt, tls.crt and tls.key
+  name: troupe-node # the name that tls.crt is issued for
 
 persistence:
-  enabled: true # false: keys outlive any one pod, as others have copies, but not all pods at once
+  enabled: true # if false, replication protects the data from the loss of one pod, but not of all pods
   size: 8Gi
   storageClass: ""
 
@@ -42,17 +42,17 @@ service:
 bind: 0.0.0.0
 ports:
   redis: 6379
-  clusterMode: 7579 # for clients that are made for a Redis Cluster
+  clusterMode: 7579 # for cluster-mode (Redis Cluster) clients
   console: 9121
   gossip: 7946
   actor: 8609
   peer: 8729
 
-# How long a pod may take to hand its keys over. It ends as soon as that is done.
+# The maximum time that a pod may take to hand off its shards. It exits as soon as it has finished.
 terminationGracePeriodSeconds: 3600
 
 resources: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
-affinity: {} # none: pods prefer different machines
+affinity: {} # by default, pods prefer to run on different machines

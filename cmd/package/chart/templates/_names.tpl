@@ -1,5 +1,6 @@
 {{- define "troupe.name" -}}
-{{ ternary .Release.Name (printf "%s-troupe" .Release.Name) (contains "troupe" .Release.Name) | trunc 50 | trimSuffix "-" }}
+{{- $name := ternary .Release.Name (printf "%s-troupe" .Release.Name) (contains "troupe" .Release.Name) -}}
+{{ $name | trunc 50 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "troupe.labels" -}}
@@ -14,7 +15,7 @@
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "troupe.name" .)) }}
 {{- end }}
 
-{{/* What all pods have. Service links are off, as a service called troupe would set TROUPE_PORT. */}}
+{{/* Settings shared by all pods. Service links are off, because a service named troupe would set TROUPE_PORT. */}}
 {{- define "troupe.pod" -}}
 enableServiceLinks: false
 automountServiceAccountToken: false

@@ -7,7 +7,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # No node is ready before most are there. Updates still replace one pod after the other.
+  # The pods must start in parallel, because none is ready until they have a quorum. Updates still replace one pod at a
+  # time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -18,7 +19,7 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "troupe.pod" . | nindent 6 }}
-      # SIGTERM makes a node hand its keys over, so it needs no preStop hook.
+      # A node hands off its shards on SIGTERM, so it needs no preStop hook.
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
@@ -41,12 +42,12 @@ spec:
             - --bind={{ .Values.bind }}
             - --advertise=$(POD_IP)
             - --join={{ $name }}-nodes:{{ .Values.ports.gossip }}
-            # It stays the same from three replicas on, so that scaling restarts no pod.
+            # Capped at three, so that scaling a cluster of three or more nodes does not restart its pods.
             - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
             - --shards={{ .Values.shards }}
             - --replication-factor={{ .Values.replicationFactor }}
             {{- range $port, $number := .Values.ports }}
-            - --{{ ternary "port" (printf "%s-port" $port) (eq $port "redis") }}={{ $number }}
+            - --{{ ternary "port" (printf "%s-port" (kebabcase $port)) (eq $port "redis") }}={{ $number }}
             {{- end }}
             {{- if .Values.persistence.enabled }}
             - --dir=/data/node
@@ -65,12 +66,14 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            - {name: TROUPE_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: {{ include "troupe.tlsSecret" . }}, key: cluster-secret}}}
-            # For kubectl exec POD -- troupe cluster status
-            - {name: TROUPE_PASS, valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}}
+            - name: TROUPE_CLUSTER_SECRET
+              valueFrom: {secretKeyRef: {name: {{ include "troupe.tlsSecret" . }}, key: cluster-secret}}
+            # Lets `kubectl exec POD -- troupe cluster status` authenticate.
+            - name: TROUPE_PASS
+              valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}
           ports:
             {{- range $port, $number := .Values.ports }}
-            - {name: {{ $port }}, containerPort: {{ $number }}}
+            - {name: {{ kebabcase $port }}, containerPort: {{ $number }}}
             {{- end }}
           readinessProbe:
             httpGet: {path: /ready, port: {{ .Values.ports.console }}}

@@ -1,6 +1,6 @@
-{{- /* Both outlive the release, as its volumes do: the cluster on those has this password. */}}
+{{- /* Both secrets outlive the release, because its volumes do and the data on them needs the same credentials. */}}
 {{- if not .Values.auth.existingSecret }}
-{{- $before := lookup "v1" "Secret" .Release.Namespace (include "troupe.authSecret" .) }}
+{{- $existing := lookup "v1" "Secret" .Release.Namespace (include "troupe.authSecret" .) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -9,7 +9,8 @@ metadata:
   labels: {{ include "troupe.labels" . }}
   annotations: {helm.sh/resource-policy: keep}
 data:
-  password: {{ .Values.auth.password | toString | b64enc | default (dig "data" "password" (randAlphaNum 32 | b64enc) $before) | quote }}
+  {{- $generated := dig "data" "password" (randAlphaNum 32 | b64enc) $existing }}
+  password: {{ .Values.auth.password | toString | b64enc | default $generated | quote }}
 {{- end }}
 {{- if not .Values.tls.existingSecret }}
 ---
@@ -22,11 +23,11 @@ metadata:
 {{- with lookup "v1" "Secret" .Release.Namespace (include "troupe.tlsSecret" .) }}
 data: {{ toJson .data }}
 {{- else }}
-{{- $authority := genCA "troupe" 3650 }}
-{{- $node := genSignedCert .Values.tls.name nil (list .Values.tls.name) 3650 $authority }}
+{{- $ca := genCA "troupe" 3650 }}
+{{- $node := genSignedCert .Values.tls.name nil (list .Values.tls.name) 3650 $ca }}
 data:
   cluster-secret: {{ randBytes 32 | b64enc }}
-  ca.crt: {{ b64enc $authority.Cert }}
+  ca.crt: {{ b64enc $ca.Cert }}
   tls.crt: {{ b64enc $node.Cert }}
   tls.key: {{ b64enc $node.Key }}
 {{- end }}

@@ -1,4 +1,4 @@
-# For clients: any node answers for all keys.
+# The service for clients. Any node serves any key.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,9 +10,9 @@ spec:
   selector: {{ include "troupe.labels" . }}
   ports:
     - {name: redis, port: {{ .Values.ports.redis }}}
-    - {name: slots, port: {{ .Values.ports.clusterMode }}}
+    - {name: cluster-mode, port: {{ .Values.ports.clusterMode }}}
 ---
-# Nodes find each other by this name, also before they are ready.
+# The headless service through which nodes discover each other, even before they are ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,8 +1,12 @@
-{{- /* A pod cannot tell whether it is replaced or removed, and the others would wait for it. So those that go are
-drained first. The job is left out where it is known that none goes: an upgrade must be able to mend a broken cluster. */}}
+{{- /*
+This job drains the pods that a scale-down removes. A terminating pod cannot tell whether it is being restarted or
+removed, so the other nodes would otherwise wait for it to return. The job is omitted if the upgrade is known to remove
+no pods, because it must be possible to upgrade a broken cluster.
+*/}}
 {{- $name := include "troupe.name" . }}
-{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- if and .Release.IsUpgrade (int .Values.replicas) (or (not $before) (gt (int $before.spec.replicas) (int .Values.replicas))) }}
+{{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $replicas := int .Values.replicas }}
+{{- if and .Release.IsUpgrade $replicas (or (not $current) (gt (int $current.spec.replicas) $replicas)) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -21,5 +25,6 @@ spec:
           {{- include "troupe.container" . | nindent 10 }}
           args: [cluster, shrink, {{ quote .Values.replicas }}, --host={{ $name }}, --port={{ .Values.ports.redis }}]
           env:
-            - {name: TROUPE_PASS, valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}}
+            - name: TROUPE_PASS
+              valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}
 {{- end }}
