@@ -384,7 +384,7 @@ func (g *Gateway) Membership() string {
 	}
 	d := g.member.Topology()
 	gossip, _ := g.member.Ports()
-	nodes := "the first node"
+	nodes := "1 node"
 	if n := len(d.Members); n > 1 {
 		nodes = fmt.Sprintf("%d nodes", n)
 	}

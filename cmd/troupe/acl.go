@@ -46,7 +46,7 @@ func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
 	setSection(f, "Users", "aclfile", "user")
 	addSettings(f, cfg, "Users",
-		"acl-pubsub-default", "default channel `permission` of new users: allchannels or resetchannels (resetchannels)",
-		"acllog-max-len", "maximum `number` of ACL LOG entries per node (128)",
-		"auth-max-failures", "maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (30)")
+		"acl-pubsub-default", "default channel `permission` of new users: allchannels or resetchannels (default: resetchannels)",
+		"acllog-max-len", "maximum `number` of ACL LOG entries per node (default: 128)",
+		"auth-max-failures", "maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (default: 30)")
 }

@@ -34,8 +34,8 @@ func nodeCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nif the default is in use, the node takes the next free port. The defaults of the other ports are derived from this one")
-	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients (--port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
-	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` also puts --port in cluster mode")
+	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients (default: --port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
+	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "also put --port in cluster mode (`yes|no`)")
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nseparate several with commas or spaces. 0.0.0.0 means all interfaces, and a leading - marks an address as optional")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must send with AUTH")
 	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "maximum `number` of clients")
@@ -47,11 +47,11 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&n.level, "log-level", "warn", "log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
 	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	setSection(f, "Monitoring", "console-port", "log-level")
-	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change to disk; no only saves dump.rdb\nthe default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
-	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "fsync `policy` for the log: always, everysec or no (everysec)")
+	f.Var(&n.appendOnly, "appendonly", "log every change to disk, instead of only saving dump.rdb (`yes|no`)\nthe default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
+	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "fsync `policy` for the log: always, everysec or no (default: everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
 	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
-		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (from the umask)")
+		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (default: from the umask)")
 	addUserFlags(f, &cfg)
 	addTLSFlags(f, &cfg, &n.member)
 	n.member.add(f)
@@ -66,14 +66,14 @@ func nodeCommand() *cobra.Command {
 func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 	addSettings(f, n.cfg, "Monitoring",
 		"logfile", "log `file`, instead of standard error\nit is reopened for each line, so logrotate needs no signal",
-		"log-format", "log `format`: text or json (text)",
+		"log-format", "log `format`: text or json (default: text)",
 		"pidfile", "`file` to write the process ID to",
-		"daemonize", "`yes` runs the node in the background")
+		"daemonize", "run the node in the background (`yes|no`)")
 	addSettings(f, n.cfg, "Announced addresses (for Docker or NAT)",
-		"cluster-announce-ip", "`address` announced to cluster-mode and Sentinel clients (--advertise)",
+		"cluster-announce-ip", "`address` announced to cluster-mode and Sentinel clients (default: --advertise)",
 		"cluster-announce-hostname", "host `name` announced with --cluster-preferred-endpoint-type hostname",
-		"cluster-announce-port", "`port` announced to cluster-mode clients (--cluster-mode-port)",
-		"replica-announce-port", "`port` announced to Sentinel clients (--port)")
+		"cluster-announce-port", "`port` announced to cluster-mode clients (default: --cluster-mode-port)",
+		"replica-announce-port", "`port` announced to Sentinel clients (default: --port)")
 	f.BoolVar(&n.daemon, daemonFlag, false, "set by --daemonize")
 	f.Lookup(daemonFlag).Hidden = true
 }

@@ -35,7 +35,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
 	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ", ports[0])
 	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
-	out.await(t, "the first node")
+	out.await(t, ", 1 node;")
 	if cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", member.Process.Pid)); err == nil {
 		if !strings.Contains(string(cmdline), "--requirepass\x00*******\x00") {
 			t.Errorf("ps shows %q", cmdline)
@@ -48,7 +48,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	out.await(t, "secrets differ")
 	out.await(t, otherFile)
 	stranger, out := startProcess(t, other, "%s--port 0 --dir d", node)
-	out.await(t, "the first node")
+	out.await(t, ", 1 node;")
 	_ = stranger.Process.Kill()
 
 	secret, err := os.ReadFile(filepath.Join(owner, ".troupe", "cluster.secret"))

@@ -25,9 +25,11 @@ func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 		"tls-cert-file", "PEM `file` with the certificate presented to clients; the TLS files are reloaded when they change",
 		"tls-key-file", "PEM `file` with the certificate's private key",
 		"tls-ca-cert-file", "PEM `file` with the CAs that sign client certificates",
-		"tls-auth-clients", "client certificate `mode`: yes (required), no or optional (yes)",
-		"tls-protocols", "allowed TLS `versions`: TLSv1.2, TLSv1.3 or both (both)",
-		"tls-cluster", "`yes` enables TLS on --cluster-mode-port, and uses these files between nodes unless --tls-cert is set\na certificate alone never admits a node; it also needs the cluster secret")
+		"tls-auth-clients", "client certificate `mode`: yes (required), no or optional (default: yes)",
+		"tls-protocols", "allowed TLS `versions`: TLSv1.2, TLSv1.3 or both (default: both)",
+		"tls-cluster", "enable TLS on --cluster-mode-port (`yes|no`)\n"+
+			"nodes then also use these files with each other, unless --tls-cert is set. A node needs the cluster "+
+			"secret as well as a certificate")
 }
 
 // resolveTLSFiles fills in the file paths that --tls-dir and --tls-cluster imply. Explicit paths take precedence.
@@ -60,7 +62,7 @@ type clientTLS struct {
 func (c *clientTLS) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.dir, "tls-dir", "", "client `directory` created by 'troupe cert', instead of --tls, --cacert, --cert and --key")
 	f.BoolVar(&c.on, "tls", false, "connect with TLS")
-	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (the system's CAs)")
+	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (default: the system's CAs)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with the client certificate")
 	f.StringVar(&c.key, "key", "", "PEM `file` with the client certificate's private key")
 	setSection(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")

@@ -50,7 +50,8 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	} {
 		fmt.Fprintf(out, "  %s%s\n", style.Bold(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
 	}
-	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (also settable as variables, such as TROUPE_PORT)"))
+	fmt.Fprintln(out, "  Other commands: backup, restore, import, cert, repair, metrics, top")
+	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (or environment variables, such as TROUPE_PORT)"))
 	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {
 			what, usage := pflag.UnquoteUsage(f)
@@ -98,7 +99,7 @@ func showUsage(cmd *cobra.Command) error {
 		fmt.Fprintf(out, "\n%s\n", title("Commands"))
 		for _, sub := range cmd.Commands() {
 			if sub.IsAvailableCommand() {
-				fmt.Fprintf(out, "  %-11s %s\n", sub.Name(), sub.Short)
+				fmt.Fprintf(out, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)
 			}
 		}
 	}
@@ -183,7 +184,7 @@ func defaultSuffix(f *pflag.Flag) string {
 	case "", "0", "0s", "false", "[]":
 		return ""
 	}
-	return " (" + strings.Trim(f.DefValue, "[]") + ")"
+	return " (default: " + strings.Trim(f.DefValue, "[]") + ")"
 }
 
 func sectionOf(f *pflag.Flag) string {
