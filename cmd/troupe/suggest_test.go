@@ -34,7 +34,7 @@ const suggestPassword = "never-printed"
 func paste(t *testing.T, line string) (string, error) {
 	t.Helper()
 	typing := strings.NewReader(suggestPassword + "\n")
-	if strings.HasPrefix(line, "redis-cli") {
+	if strings.HasPrefix(line, "redis-cli") || strings.HasPrefix(line, "kill ") {
 		shell := exec.CommandContext(t.Context(), "sh", "-c", line)
 		shell.Stdin = typing
 		out, err := shell.CombinedOutput()

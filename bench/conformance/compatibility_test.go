@@ -12,15 +12,15 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-// The README text between these markers is generated from the command table.
+// The text of docs/compatibility.md between these markers is generated from the command table.
 const (
-	readmeBegin = "<!-- commands: go test ./bench/conformance -rewrite -run Readme -->\n"
-	readmeEnd   = "<!-- end of commands -->\n"
+	commandsBegin = "<!-- commands: go test ./bench/conformance -rewrite -run CompatibilityPage -->\n"
+	commandsEnd   = "<!-- end of commands -->\n"
 )
 
-// TestReadmeListsCommands checks that the README lists the supported commands by group, and the Redis commands that are
-// not supported.
-func TestReadmeListsCommands(t *testing.T) {
+// TestCompatibilityPageListsCommands checks that the page lists the supported commands by group, and the Redis commands
+// that are not supported.
+func TestCompatibilityPageListsCommands(t *testing.T) {
 	grammar, err := sequences.ReadGrammar(target.Start(t, configurations[0].troupe).Addr)
 	if err != nil {
 		t.Fatal(err)
@@ -29,13 +29,13 @@ func TestReadmeListsCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(root, "README.md")
+	path := filepath.Join(root, "docs", "compatibility.md")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, rest, found := strings.Cut(string(text), readmeBegin)
-	listed, after, ended := strings.Cut(rest, readmeEnd)
+	before, rest, found := strings.Cut(string(text), commandsBegin)
+	listed, after, ended := strings.Cut(rest, commandsEnd)
 	if !found || !ended {
 		t.Fatalf("%s has no markers for the command list", path)
 	}
@@ -44,9 +44,9 @@ func TestReadmeListsCommands(t *testing.T) {
 		return
 	}
 	if !*rewrite {
-		t.Fatalf("the README's command list is stale: update it with -rewrite -run Readme\n%s", want)
+		t.Fatalf("%s is stale; run go test ./bench/conformance -rewrite -run CompatibilityPage\n%s", path, want)
 	}
-	if err := os.WriteFile(path, []byte(before+readmeBegin+want+readmeEnd+after), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(before+commandsBegin+want+commandsEnd+after), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -62,7 +62,7 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("| group | commands |\n|---|---|\n")
+	b.WriteString("| Group | Commands |\n|---|---|\n")
 	names := make([]string, 0, len(groups))
 	for group := range groups {
 		names = append(names, group)

@@ -10,9 +10,9 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// Every command in the README's table of supported commands exists.
-func TestReadmeCommandsExist(t *testing.T) {
-	text, err := os.ReadFile("../../README.md")
+// Every command in the compatibility page's table of supported features exists.
+func TestCompatibilityPageCommandsExist(t *testing.T) {
+	text, err := os.ReadFile("../../docs/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestReadmeCommandsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Stop()
-	_, table, _ := strings.Cut(string(text), "## What works\n\n")
+	_, table, _ := strings.Cut(string(text), "## Supported features\n\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	looked := 0
 	for row := range strings.Lines(table) {
@@ -38,7 +38,7 @@ func TestReadmeCommandsExist(t *testing.T) {
 					info = info.Sub(args[1])
 				}
 				if info == nil {
-					t.Errorf("the README lists %s, which does not exist", words)
+					t.Errorf("the page lists %s, which does not exist", words)
 				}
 				looked++
 			}
