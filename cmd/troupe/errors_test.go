@@ -24,7 +24,7 @@ func TestUsageErrors(t *testing.T) {
 		{"clutser status", "unknown command clutser: did you mean `troupe cluster`?"},
 		{"cluster statsu", "unknown command statsu: did you mean `troupe cluster status`?"},
 		{"cluster status now", "now: status accepts only flags"},
-		{"cluster remove", "remove: give NODE"},
+		{"cluster remove", "remove: expected NODE"},
 		{"cluster move 3", "move: expected SHARD NODE"},
 		{"redis.conf --save 60 1", "1: expected only one file; quote a flag value"},
 		{"--port", "--port: missing port"},
