@@ -17,7 +17,7 @@ func newBatchRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
 	d.Members[2].State = topology.Up
-	r.node.ApplyTopology(&d)
+	r.node.ApplyTopology(&d, nil)
 	l := &loop{posted: make(chan func(), 1024)}
 	g := r.sagas.NewBatcher()
 	g.queues[planReads].maxCalls = 2
@@ -80,7 +80,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
-	if r.node.ApplyTopology(&d); !batched(downShard) {
+	if r.node.ApplyTopology(&d, nil); !batched(downShard) {
 		t.Error("a call is not batched after its shard has failed over")
 	}
 }

@@ -14,10 +14,8 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
-	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // Node holds a node's command table, its shards and the environment of the sagas that span them. The gateway runs on
@@ -57,15 +55,6 @@ type Options struct {
 	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
 	Tracking     *engine.Tracking
 	RecoverShard func(shard int) RecoveredShard // see RecoveredShard; nil if the node has no disk
-	// Promote returns the state in this node's replica of a failed primary's log, and restores the participants of that
-	// primary's sagas. It is called once per failed incarnation. It is nil without replication.
-	Promote func(topology.IncarnationID) *RecoveredState
-	// AcceptSwitchover returns the given shards from this node's replica of the primary that has switched them over. It
-	// is nil without replication.
-	AcceptSwitchover func(of topology.IncarnationID, shards []int) map[int]replay.Shard
-	// RetainAsReplica receives the data and last local epoch of a shard that this node has switched over to another
-	// node. If it is nil, the data is freed.
-	RetainAsReplica func(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
 
 // Start builds the command table and, if o.Shards is not 0, starts the shards.

@@ -104,7 +104,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
 		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1}, downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
-	r.node.ApplyTopology(d)
+	r.node.ApplyTopology(d, nil)
 	for i := range r.node.Env.Shards {
 		r.on(i, func(*engine.Engine) {})
 	}

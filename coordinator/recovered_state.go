@@ -46,11 +46,11 @@ func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestorePa
 
 // promotedState returns the recovered state of a failed primary that this node succeeds in d. It returns nil if of is
 // 0.
-func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID) *RecoveredState {
-	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
+func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID, replicas Replicas) *RecoveredState {
+	if r, known := n.promoted[of]; known || of == 0 || replicas == nil {
 		return r
 	}
-	r := n.o.Promote(of) // The result is nil if a previous incarnation of this node performed the failover.
+	r := replicas.Promote(of) // The result is nil if a previous incarnation of this node performed the failover.
 	if n.promoted == nil {
 		n.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}
@@ -73,19 +73,21 @@ func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.Inc
 
 // switchoverStates returns the shards that have been switched over to this node since the topology before, grouped by
 // previous primary.
-func (n *Node) switchoverStates(before, d *topology.Topology) map[topology.IncarnationID]*RecoveredState {
+func (n *Node) switchoverStates(
+	before, d *topology.Topology, replicas Replicas,
+) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.FromSwitchover() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}
-	if n.o.AcceptSwitchover == nil {
+	if replicas == nil {
 		return nil
 	}
 	all := map[topology.IncarnationID]*RecoveredState{}
 	for of, list := range shards { // Iteration order does not matter.
-		found := n.o.AcceptSwitchover(of, list)
+		found := replicas.AcceptSwitchover(of, list)
 		for i, s := range found {
 			s.Epoch = d.Assignments[i].Epoch
 			found[i] = s

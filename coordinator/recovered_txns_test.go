@@ -16,7 +16,7 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
 	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
-	r.node.ApplyTopology(&d)
+	r.node.ApplyTopology(&d, nil)
 	answers := func(p topology.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}

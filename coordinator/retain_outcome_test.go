@@ -46,7 +46,7 @@ func (r *rig) change(f func(*topology.Topology)) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	f(&d)
-	r.node.ApplyTopology(&d)
+	r.node.ApplyTopology(&d, nil)
 }
 
 // preparedThree returns a saga that has asked three other nodes to prepare.

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // RecoveredShard is the data of one shard that was recovered from a previous incarnation. Options.RecoverShard returns
@@ -19,10 +20,21 @@ type RecoveredShard struct {
 	Txns *RecoveredTxns // the transactions prepared on the shard, or nil if the log has none
 }
 
+// Replicas gives access to a node's replicas of other nodes' shards.
+type Replicas interface {
+	// Promote returns the state in this node's replica of a failed primary's log, and restores the participants of that
+	// primary's sagas. It is called once per failed incarnation.
+	Promote(topology.IncarnationID) *RecoveredState
+	// AcceptSwitchover returns the given shards from this node's replica of the primary that has switched them over.
+	AcceptSwitchover(of topology.IncarnationID, shards []int) map[int]replay.Shard
+	// Retain receives the data and last local epoch of a shard that this node has switched over to another node.
+	Retain(shard int, epoch uint64, ks *keyspace.Keyspace)
+}
+
 // ApplyTopology installs a new topology. It opens the shards whose primary this node is, at their new epochs, and
 // closes all others. If d is not newer than the current topology, it does nothing and returns false. It must not be
-// called concurrently.
-func (n *Node) ApplyTopology(d *topology.Topology) bool {
+// called concurrently. replicas is nil if the node does not replicate.
+func (n *Node) ApplyTopology(d *topology.Topology, replicas Replicas) bool {
 	before := n.Env.Topology.Load()
 	if !n.Env.Topology.Advance(d) {
 		return false
@@ -39,22 +51,22 @@ func (n *Node) ApplyTopology(d *topology.Topology) bool {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
 			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
-			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed) }))
+			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed, replicas) }))
 		}
 	}
 	// This must precede failovers, which consume the replica. It must follow the closing of shards, because local
 	// replicas of other nodes may wait for that.
-	handed := n.switchoverStates(before, d)
+	handed := n.switchoverStates(before, d, replicas)
 	for _, f := range d.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
 		if f.Member == d.Self {
-			n.promotedState(d, f.SourceLog)
+			n.promotedState(d, f.SourceLog, replicas)
 		}
 	}
 	for i, h := range n.Env.Shards {
 		if assigned := d.Assignments[i]; assigned.Primary == d.Self && (first || before.Assignments[i] != assigned) {
 			from := handed[assigned.PromotedFrom]
 			if !assigned.FromSwitchover() {
-				from = n.promotedState(d, assigned.PromotedFrom)
+				from = n.promotedState(d, assigned.PromotedFrom, replicas)
 			}
 			a := shardArrival{assigned, first, n.preloaded, from}
 			h.Send(shard.Func(func(e *engine.Engine) { n.openShard(h, e, a) }))
@@ -160,7 +172,9 @@ func (n *Node) claimRecovered(shard int) RecoveredShard {
 // closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover it
 // keeps the data as the start of a replica. It sets the primary again, because openShard may have run since
 // ApplyTopology set it.
-func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, handed bool) {
+func (n *Node) closeShard(
+	h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, handed bool, replicas Replicas,
+) {
 	h.SetRemotePrimary(primary)
 	// The shard moved away before the previous incarnation exited.
 	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
@@ -174,9 +188,9 @@ func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary topology.Me
 		return
 	}
 	e.Close()
-	if handed && n.o.RetainAsReplica != nil {
+	if handed && replicas != nil {
 		if ks := e.DetachKeyspace(); ks != nil {
-			n.o.RetainAsReplica(h.Index, e.Epoch(), ks)
+			replicas.Retain(h.Index, e.Epoch(), ks)
 		}
 	}
 	e.EndExport(false)

@@ -37,7 +37,7 @@ func (r *topologyRig) next(f func(d *topology.Topology)) {
 	d.Assignments = append([]topology.Assignment(nil), d.Assignments...)
 	f(&d)
 	r.d = d
-	if !r.node.ApplyTopology(&d) || r.node.ApplyTopology(&d) {
+	if !r.node.ApplyTopology(&d, nil) || r.node.ApplyTopology(&d, nil) {
 		r.t.Error("a topology must be accepted exactly once")
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 const timeout = 30 * time.Second
 
-func startNode(t *testing.T, loops int) *server.Gateway {
+func startNode(t *testing.T, loops int) *server.Node {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Shards, cfg.Loops, cfg.Logger = 0, 2, loops, slog.New(slog.DiscardHandler)
@@ -35,7 +35,7 @@ type conn struct {
 	session *session.Session
 }
 
-func dial(t *testing.T, node *server.Gateway) *conn {
+func dial(t *testing.T, node *server.Node) *conn {
 	t.Helper()
 	raw, err := client.Dial(node.Addr().String(), timeout)
 	if err != nil {

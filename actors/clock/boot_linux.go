@@ -8,7 +8,7 @@ import (
 // BootID returns an identifier for the current boot of the machine, or "" if the system does not provide one. All
 // containers on a machine share the same ID.
 func BootID() string {
-	if name := os.Getenv("TROUPE_TEST_BOOT"); name != "" { // lets tests simulate a power failure
+	if name := simulatedBootID(); name != "" {
 		return name
 	}
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")

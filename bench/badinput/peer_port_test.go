@@ -82,7 +82,7 @@ func commandTable(t *testing.T) *command.Table {
 		t.Fatal(err)
 	}
 	defer g.Stop()
-	return g.Node.Table
+	return g.Coordinator.Table
 }
 
 // Frame kinds of the peer protocol.

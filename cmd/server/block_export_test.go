@@ -3,13 +3,13 @@ package server
 import "github.com/troupedb/troupe/gateway/eventloop"
 
 // BlockReplication blocks the replication event loop until resume is called.
-func (g *Gateway) BlockReplication() (resume func()) {
-	return block(g.storage.replicationLoop.Loops()[0])
+func (n *Node) BlockReplication() (resume func()) {
+	return block(n.member.loop.Loops()[0])
 }
 
 // BlockLastLoop blocks one of the client event loops until resume is called.
-func (g *Gateway) BlockLastLoop() (resume func()) {
-	loops := eventloop.Loops(g.driver)
+func (n *Node) BlockLastLoop() (resume func()) {
+	loops := eventloop.Loops(n.driver)
 	return block(loops[len(loops)-1])
 }
 

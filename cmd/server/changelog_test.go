@@ -26,7 +26,7 @@ type rawClient struct {
 	t *testing.T
 }
 
-func dialRaw(t *testing.T, g *server.Gateway) *rawClient {
+func dialRaw(t *testing.T, g *server.Node) *rawClient {
 	c, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -60,12 +60,16 @@ const (
 	longTimeout = 20 * time.Second
 )
 
+// commitDelay gives a node a log in which each change commits after d.
+func commitDelay(d time.Duration) func(*server.Config) {
+	return func(c *server.Config) { c.Test.CommitDelay = &d }
+}
+
 // TestOutputGate verifies that output that depends on a change is held until the change is committed, and that other
 // output is not.
 func TestOutputGate(t *testing.T) {
-	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	for _, portable := range []bool{false, true} {
-		nodes, _ := startStaticCluster(t, 2, 2, portable)
+		nodes, _ := startStaticCluster(t, 2, 2, portable, commitDelay(0))
 		for _, c := range []struct {
 			change, look string // k and other are keys on the first node, and far is on the second
 			waits        bool
@@ -114,7 +118,7 @@ func expandKeys(commands string) string {
 
 // observeGated makes a change on the first node while commits are blocked, sends probe to the node at, and returns the
 // reply.
-func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, change, probe string, waits bool, want string) string {
+func observeGated(t *testing.T, nodes []*server.Node, at *server.Node, change, probe string, waits bool, want string) string {
 	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, at)
 	writer.send("FLUSHALL")
 	writer.read("", "+OK ", longTimeout)
@@ -151,10 +155,9 @@ func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, cha
 // TestUncommittedLogAppliesBackpressure verifies that writing clients are not read while too much of the log is
 // uncommitted, and that they resume afterwards.
 func TestUncommittedLogAppliesBackpressure(t *testing.T) {
-	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	const values, limit = 160, 64 << 20
 	for _, portable := range []bool{false, true} {
-		nodes, _ := startStaticCluster(t, 1, 1, portable)
+		nodes, _ := startStaticCluster(t, 1, 1, portable, commitDelay(0))
 		g, c := nodes[0], dialRaw(t, nodes[0])
 		r := g.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
 		defer r.Close()
@@ -185,9 +188,8 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 // TestReplayingLogReproducesShards verifies that applying only the log records yields exact copies of the shards,
 // however the commands were routed.
 func TestReplayingLogReproducesShards(t *testing.T) {
-	t.Setenv("TROUPE_TEST_LOG_DELAY", "1ms")
 	const shards = 6
-	nodes, clients := startStaticCluster(t, 2, shards, false)
+	nodes, clients := startStaticCluster(t, 2, shards, false, commitDelay(time.Millisecond))
 	logs := make([]struct {
 		mu      sync.Mutex
 		records []byte
@@ -210,7 +212,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	for i, g := range nodes {
 		g.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
-		for n, h := range g.Node.Env.Shards {
+		for n, h := range g.Coordinator.Env.Shards {
 			h.Call(func(e *engine.Engine) {
 				_, _, seed := e.KS.Params()
 				copies[n] = e.KS.NewReplacement(seed)
@@ -242,7 +244,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for n, h := range g.Node.Env.Shards {
+		for n, h := range g.Coordinator.Env.Shards {
 			done := make(chan string)
 			h.Send(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
 			if how := <-done; how != "" {
@@ -253,8 +255,8 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 }
 
 // activeSagas returns the number of saga branches on a node's shards.
-func activeSagas(g *server.Gateway) (n int) {
-	for _, h := range g.Node.Env.Shards {
+func activeSagas(g *server.Node) (n int) {
+	for _, h := range g.Coordinator.Env.Shards {
 		has := make(chan int)
 		h.Send(shard.Func(func(e *engine.Engine) { has <- e.SagaCount() }))
 		n += <-has
@@ -263,7 +265,7 @@ func activeSagas(g *server.Gateway) (n int) {
 }
 
 // awaitSagas waits until no shard takes part in a saga. Sagas commit after the client has its reply.
-func awaitSagas(t *testing.T, nodes []*server.Gateway) {
+func awaitSagas(t *testing.T, nodes []*server.Node) {
 	for _, g := range nodes {
 		for end := time.Now().Add(longTimeout); activeSagas(g) > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {

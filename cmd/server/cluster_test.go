@@ -13,7 +13,9 @@ import (
 )
 
 // startStaticCluster starts n in-process nodes that share a fixed topology and have no catalog.
-func startStaticCluster(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway, clients []*redis.Client) {
+func startStaticCluster(
+	t testing.TB, n, shards int, portable bool, change ...func(*server.Config),
+) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", ClusterName: "test",
@@ -29,6 +31,9 @@ func startStaticCluster(t testing.TB, n, shards int, portable bool) (nodes []*se
 		}
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, shards, l, slog.New(slog.DiscardHandler), portable
+		for _, f := range change {
+			f(&cfg)
+		}
 		port := l.Addr().(*net.TCPAddr).Port
 		g, err := server.Start(cfg)
 		if err != nil {

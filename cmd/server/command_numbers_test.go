@@ -33,7 +33,7 @@ func TestCommandNumbers(t *testing.T) {
 	}
 	defer g.Stop()
 	next := last + 1
-	for _, info := range g.Node.Table.All() {
+	for _, info := range g.Coordinator.Table.All() {
 		switch n := numbers[info.FullName]; {
 		case n == 0:
 			t.Errorf(`%s is new: set Number: %d in its spec, and append the line "%[2]d %[1]s" to testdata/numbers.txt`, info.FullName, next)

@@ -15,7 +15,7 @@ import (
 )
 
 // startWithConsole starts a node with a console and returns the console's base URL.
-func startWithConsole(t *testing.T, pass string) (g *server.Gateway, base string) {
+func startWithConsole(t *testing.T, pass string) (g *server.Node, base string) {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.RequirePass, cfg.Logger = 0, 1, pass, slog.New(slog.DiscardHandler)
 	cfg.Console.Port = 9121

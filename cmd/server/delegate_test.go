@@ -16,17 +16,17 @@ import (
 // TestCallsAreDelegated verifies that a multi-key command or script whose keys are all on one other node runs there in
 // a single step. A call that cannot do so runs exactly once, as a saga.
 func TestCallsAreDelegated(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
-		at := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte("limiter")))
+		at := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
 		primary := at % len(nodes)
 		commands := func() (n uint64) {
-			nodes[primary].Node.Env.Shards[at].Call(func(e *engine.Engine) { n = e.Commands })
+			nodes[primary].Coordinator.Env.Shards[at].Call(func(e *engine.Engine) { n = e.Commands })
 			return n
 		}
 		other := 0
 		for key := "x"; ; key += "x" { // find a key on a different node than "limiter"
-			if shard := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
+			if shard := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
 				expect(t, clients[0], "OK", "SET", key, 0)
 				for i, c := range clients {
 					// The script accesses an undeclared key on another node.
@@ -61,7 +61,7 @@ func TestCallsAreDelegated(t *testing.T) {
 // TestCallsAreCountedOnClientNode verifies that INFO on the client's node counts the commands and errors of scripts and
 // transactions, no matter which node ran them.
 func TestCallsAreCountedOnClientNode(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
 		for _, key := range keysOn(nodes, 0) {
 			expect(t, clients[0], "OK", "EVAL", "redis.call('SET', KEYS[1], 'a') redis.pcall('INCR', KEYS[1]) return redis.call('SET', KEYS[1], 'b')", 1, key)

@@ -1,7 +1,5 @@
-// Package gateway assembles and runs a Troupe node.
+// Package server builds, starts and stops a Troupe node. It only wires components together; their logic lives in the
+// gateway, coordinator and shard packages.
 //
-// Start and Join build a Gateway from a Config. They open the listeners, restore data from disk, join the cluster, open
-// the shards and start the event loops that serve RESP clients. The package also connects the subsystems that live
-// elsewhere (sessions, transaction coordinators, peer connections and replication) and drives the work that spans them:
-// periodic ticks, RDB saves, checkpoints, shard moves and shutdown.
+// Start with node.go: Node.start lists the steps of the startup in order, and Node.Stop those of the teardown.
 package server

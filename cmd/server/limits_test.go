@@ -16,7 +16,7 @@ import (
 )
 
 // configureAll changes a setting on every node, because the nodes of these tests share no catalog.
-func configureAll(t *testing.T, nodes []*server.Gateway, name, value string) {
+func configureAll(t *testing.T, nodes []*server.Node, name, value string) {
 	t.Helper()
 	for _, g := range nodes {
 		if err := g.Server.Config.Set([][]byte{[]byte(name), []byte(value)}); err != "" {
@@ -246,7 +246,7 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	t.Parallel()
 	g, _ := startWithConsole(t, "secret")
-	configureAll(t, []*server.Gateway{g}, "maxclients", "4")
+	configureAll(t, []*server.Node{g}, "maxclients", "4")
 	var strangers []net.Conn
 	for range 4 {
 		conn, err := net.Dial("tcp", g.Addr().String())

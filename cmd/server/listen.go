@@ -10,7 +10,7 @@ import (
 )
 
 // ListenInfo returns where the node accepts client connections.
-func (g *Gateway) ListenInfo() gateway.ListenInfo { return g.listeners.ListenInfo }
+func (n *Node) ListenInfo() gateway.ListenInfo { return n.listeners.ListenInfo }
 
 // listen opens the client sockets, and then fills in the other ports that cfg.DerivedPorts lists.
 func listen(cfg *Config) (*gateway.Listeners, error) {
@@ -62,15 +62,15 @@ func (c *Config) internalHost(hosts []string) string {
 
 // certExpiry returns a function that reports the earliest expiry time of the node's certificates. It returns nil if the
 // node has no certificates.
-func (g *Gateway) certExpiry(c *ClusterConfig) func() time.Time {
+func (n *Node) certExpiry(c *ClusterConfig) func() time.Time {
 	peerTLS := c != nil && c.TLS != nil
 	switch {
-	case g.certs != nil && peerTLS:
+	case n.certs != nil && peerTLS:
 		return func() time.Time {
-			return slices.MinFunc([]time.Time{g.certs.NotAfter(), c.TLS.NotAfter()}, time.Time.Compare)
+			return slices.MinFunc([]time.Time{n.certs.NotAfter(), c.TLS.NotAfter()}, time.Time.Compare)
 		}
-	case g.certs != nil:
-		return g.certs.NotAfter
+	case n.certs != nil:
+		return n.certs.NotAfter
 	case peerTLS:
 		return c.TLS.NotAfter
 	}
@@ -78,13 +78,13 @@ func (g *Gateway) certExpiry(c *ClusterConfig) func() time.Time {
 }
 
 // acceptClients starts accepting clients on all listeners.
-func (g *Gateway) acceptClients() error {
-	tls := gateway.TLSConfig{Certs: g.certs, MaxHandshakes: g.files.handshakes, Logger: g.log}
-	return g.listeners.Serve(g.driver, &g.Server.Ports, tls)
+func (n *Node) acceptClients() error {
+	tls := gateway.TLSConfig{Certs: n.certs, MaxHandshakes: n.files.Handshakes, Logger: n.log}
+	return n.listeners.Serve(n.driver, &n.Server.Ports, tls)
 }
 
 // refuseClients closes all listening sockets, so that new clients connect to another node.
-func (g *Gateway) refuseClients() {
-	g.listeners.Close()
-	g.driver.CloseListeners()
+func (n *Node) refuseClients() {
+	n.listeners.Close()
+	n.driver.CloseListeners()
 }

@@ -22,7 +22,7 @@ func TestLoading(t *testing.T) {
 		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
 			configs := bootstrapConfigs(t, 2)
 			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
-			joined := make(chan *server.Gateway, 2)
+			joined := make(chan *server.Node, 2)
 			join := func(cfg server.Config) {
 				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // in case the other node fails to start
 				defer cancel()
@@ -83,7 +83,7 @@ func TestConsoleWhileLoading(t *testing.T) {
 	configs := bootstrapConfigs(t, 2)
 	port := gossipPorts(t, 1)[0]
 	configs[0].Console, configs[0].Logger = server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
-	joined := make(chan *server.Gateway, 2)
+	joined := make(chan *server.Node, 2)
 	join := func(cfg server.Config) {
 		g, err := server.Join(t.Context(), cfg)
 		if err != nil {

@@ -10,11 +10,11 @@ import (
 )
 
 // keysOn returns one key for each node of a static cluster, in node order. Different seeds give different keys.
-func keysOn(nodes []*server.Gateway, seed int) []string {
+func keysOn(nodes []*server.Node, seed int) []string {
 	keys := make([]string, len(nodes))
 	for n, left := 0, len(nodes); left > 0; n++ {
 		key := fmt.Sprint("key", seed, ":", n)
-		if at := nodes[0].Node.Env.ShardOf([]byte(key)) % len(nodes); keys[at] == "" {
+		if at := nodes[0].Coordinator.Env.ShardOf([]byte(key)) % len(nodes); keys[at] == "" {
 			keys[at] = key
 			left--
 		}
@@ -24,7 +24,7 @@ func keysOn(nodes []*server.Gateway, seed int) []string {
 
 // Each node enforces maxmemory for its own keys, no matter which node receives the command.
 func TestMaxMemoryIsPerNode(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const oom = "OOM command not allowed when used memory > 'maxmemory'."
 		k := keysOn(nodes, 0)
 		for _, key := range k {

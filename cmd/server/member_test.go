@@ -32,7 +32,7 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 }
 
 // startCluster starts n nodes that bootstrap one cluster.
-func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redis.Client) {
+func startCluster(t testing.TB, n int) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
 	nodes, clients = joinAll(t, bootstrapConfigs(t, n))
 	for _, g := range nodes {
@@ -42,10 +42,10 @@ func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redi
 }
 
 // joinAll starts nodes concurrently. The caller must stop them.
-func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Gateway, clients []*redis.Client) {
+func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
 	n := len(configs)
-	nodes, clients = make([]*server.Gateway, n), make([]*redis.Client, n)
+	nodes, clients = make([]*server.Node, n), make([]*redis.Client, n)
 	errs := make([]error, n)
 	ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout)
 	defer cancel()

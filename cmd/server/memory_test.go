@@ -80,7 +80,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 4, false)
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
-	if limit := nodes[0].Node.Env.Config.Load().MaxClients; limit != 64<<20 {
+	if limit := nodes[0].Coordinator.Env.Config.Load().MaxClients; limit != 64<<20 {
 		t.Errorf("client memory limit is %d bytes, want 64 MiB", limit)
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
@@ -134,10 +134,10 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 }
 
 // awaitBalanced waits until the shards are spread evenly across the given number of nodes and all are replicated.
-func awaitBalanced(t *testing.T, g *server.Gateway, nodes int) {
+func awaitBalanced(t *testing.T, g *server.Node, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
-		d, owned := g.Node.Env.Topology.Load(), map[topology.MemberNumber]int{}
+		d, owned := g.Coordinator.Env.Topology.Load(), map[topology.MemberNumber]int{}
 		for _, a := range d.Assignments {
 			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
 				return false
@@ -241,9 +241,9 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 func TestFullShardRefusesWrites(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
-	env, oom := nodes[0].Node.Env, string(reply.ErrShardFull)
+	env, oom := nodes[0].Coordinator.Env, string(reply.ErrShardFull)
 	shard := env.ShardOf([]byte("{full}"))
-	nodes[shard%2].Node.Env.Shards[shard].Call(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
+	nodes[shard%2].Coordinator.Env.Shards[shard].Call(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
 	var others []string // one key in each of the other shards
 	for i, seen := 0, map[int]bool{shard: true}; len(others) < 3; i++ {
 		if key := fmt.Sprint("other", i); !seen[env.ShardOf([]byte(key))] {

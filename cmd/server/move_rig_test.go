@@ -22,7 +22,7 @@ const moveTimeout = 30 * time.Second
 // with a delay, and may skip intermediate versions.
 type moveRig struct {
 	t       testing.TB
-	nodes   []*server.Gateway
+	nodes   []*server.Node
 	clients []*redis.Client
 
 	mu            sync.Mutex
@@ -38,20 +38,20 @@ type moveRig struct {
 }
 
 func newMoveRig(t testing.TB, n, shards int) *moveRig {
-	nodes, clients := startStaticCluster(t, n, shards, false)
+	s := &moveRig{t: t}
+	nodes, clients := startStaticCluster(t, n, shards, false, func(c *server.Config) { c.Test.MoveCommitter = s })
 	for i, c := range clients {
 		o := *c.Options()
 		o.ReadTimeout = moveTimeout
 		clients[i] = redis.NewClient(&o)
 		t.Cleanup(func() { clients[i].Close() })
 	}
-	d := *nodes[0].Node.Env.Topology.Load()
+	d := *nodes[0].Coordinator.Env.Topology.Load()
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &moveRig{t: t, nodes: nodes, clients: clients, d: &d, ctx: ctx}
-	for i, g := range nodes {
+	s.nodes, s.clients, s.d, s.ctx = nodes, clients, &d, ctx
+	for i := range nodes {
 		told := make(chan struct{}, 1)
 		s.updates = append(s.updates, told)
-		g.SetMoveCommitter(s)
 		s.done.Go(func() { s.deliverTopology(i, told) })
 	}
 	t.Cleanup(func() {
@@ -182,7 +182,7 @@ func (s *moveRig) settle() {
 			}
 		}
 		for _, g := range s.nodes {
-			if g.ActiveMovers() > 0 || g.Node.Env.Topology.Load().Epoch != s.d.Epoch {
+			if g.ActiveMovers() > 0 || g.Coordinator.Env.Topology.Load().Epoch != s.d.Epoch {
 				return false
 			}
 		}
@@ -218,7 +218,7 @@ func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(rand.N(2 * pause)):
-			s.begin(rand.IntN(s.nodes[0].Node.Env.Slots.Shards()), topology.MemberNumber(rand.IntN(len(s.nodes))+1))
+			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Slots.Shards()), topology.MemberNumber(rand.IntN(len(s.nodes))+1))
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 func (s *moveRig) blockedKeys(index int) (n int) {
 	g := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
-	g.Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+	g.Coordinator.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
 		n = e.Waiting()
 		close(done)
 	}))
@@ -236,4 +236,4 @@ func (s *moveRig) blockedKeys(index int) (n int) {
 }
 
 // shardOf returns the shard of a key.
-func (s *moveRig) shardOf(key string) int { return s.nodes[0].Node.Env.ShardOf([]byte(key)) }
+func (s *moveRig) shardOf(key string) int { return s.nodes[0].Coordinator.Env.ShardOf([]byte(key)) }

@@ -1,10 +1,10 @@
 package server
 
 import (
-	"crypto/tls"
 	"net"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
@@ -13,27 +13,20 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// PeerTLS configures mutual TLS for connections between nodes.
-type PeerTLS struct {
-	Client func(host string) *tls.Config
-	Server *tls.Config
-}
-
-// initPeers creates the peer network and registers the node's topics. Connections are dialed once the topology lists
-// other members.
-func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
+// newPeerNetwork creates the peer network. Connections are dialed once the topology lists other members.
+func (n *Node) newPeerNetwork(cfg *Config, piggybacker peer.Piggybacker) *peer.Network {
 	o := peer.Options{
-		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
-		CheckCommand: func(flags command.Flag) reply.Error { return g.Server.CheckForwarded(flags) },
-		User:         func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
-		HasScript:    g.Server.HasScriptFor, Piggybacker: piggybacker,
+		Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
+		CheckCommand: func(flags command.Flag) reply.Error { return n.Server.CheckForwarded(flags) },
+		User:         func(name string) *acl.User { return n.Server.Limits.Load().Users.Find(name) },
+		HasScript:    n.Server.HasScriptFor, Piggybacker: piggybacker,
 		EncodeScriptCalls: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
-			return g.Server.EncodeScriptCalls(dst, calls)
+			return n.Server.EncodeScriptCalls(dst, calls)
 		},
-		OnPanic: g.Server.Stats.RecordPanic, Fenced: g.Server.Fenced,
+		OnPanic: n.Server.Stats.RecordPanic, Fenced: n.Server.Fenced,
 		AcceptReplication: func(from *topology.Member, c net.Conn) {
-			if p := g.storage.replication; p != nil {
-				p.Accept(from, c)
+			if n.member != nil {
+				n.member.replication.Accept(from, c)
 			} else {
 				c.Close()
 			}
@@ -45,46 +38,45 @@ func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
 	if t := cfg.PeerTLS; t != nil {
 		o.ClientTLS, o.ServerTLS = t.Client, t.Server
 	}
-	g.peers = peer.New(o)
-	g.Server.AttachPeerNet(g.peers)
-	g.movers = newMoveManager(g)
-	g.peers.Listen(topicSave, g.rdb.handleRequest)
-	g.peers.Listen(topicMemory, g.memoryListener())
-	g.sagas.SetPeers(g.peers)
-}
-
-// ApplyTopology applies a newer topology to all parts of the node. Calls must not overlap.
-func (g *Gateway) ApplyTopology(d *topology.Topology) {
-	before := g.Node.Env.Topology.Load()
-	if p, prev, cur := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
-		p.CloseLinks()
-	}
-	if g.Node.ApplyTopology(d) {
-		g.storage.durability.applyTopology(before, d)
-		g.hub.ApplyTopology(d)
-		g.Server.Tracker.ApplyTopology(d)
-		g.peers.Update(d)
-		g.movers.applyTopology(d)
-		g.Server.TopologyChanged(before, d)
-		g.sagas.Resend()
-		if p := g.storage.replication; p != nil {
-			p.ApplyTopology(d)
-		}
-	}
+	peers := peer.New(o)
+	n.Server.AttachPeerNet(peers)
+	n.sagas.SetPeers(peers)
+	return peers
 }
 
 // Connected reports whether the given member is this node or has an open peer connection.
-func (g *Gateway) Connected(number topology.MemberNumber) bool {
-	return number == g.Node.Env.Topology.Load().Self || g.peers.Reachable(number)
+func (n *Node) Connected(number topology.MemberNumber) bool {
+	return number == n.Coordinator.Env.Topology.Load().Self || n.peers.Reachable(number)
 }
 
-// CommandCounter returns a function that reports how many client commands the node has run, including forwarded ones.
-// Background work slows down while the count is rising.
-func (g *Gateway) CommandCounter() func() uint64 {
-	return func() uint64 {
-		if g.peers == nil {
-			return g.Server.Stats.Commands.Load()
-		}
-		return g.Server.Stats.Commands.Load() + g.peers.Served()
-	}
+// CommandCount returns how many client commands the node has run, including forwarded ones. Background work slows down
+// while the count is rising.
+func (n *Node) CommandCount() uint64 { return n.Server.Stats.Commands.Load() + n.peers.Served() }
+
+// topicMove is the peer topic for frames between the source and the target of a shard move.
+const topicMove peer.Topic = 'M'
+
+// movePeers implements mover.Peers.
+type movePeers struct{ *peer.Network }
+
+func (p movePeers) SendFrame(to topology.MemberNumber, header, body []byte) {
+	p.SendParts(to, topicMove, header, body)
 }
+
+// newMovers creates the manager of the node's shard moves and connects it to the peer network. It must be called before
+// the first topology is applied. switcher is nil if the node does not replicate.
+func (n *Node) newMovers(committer mover.Committer, switcher mover.Switcher) *mover.Manager {
+	m := mover.New(mover.Options{
+		Shards: n.Coordinator.Env.Shards, Peers: movePeers{n.peers}, Disk: n.storage,
+		Committer: committer, Switcher: switcher,
+		CommandCount: n.CommandCount, OnPanic: n.Server.Stats.RecordPanic, Logger: n.log,
+	})
+	n.peers.Listen(topicMove, func(from topology.MemberNumber, frame []byte, _ func([]byte)) error {
+		return m.HandleFrame(from, frame)
+	})
+	n.peers.OnOpen(m.PeerConnected)
+	return m
+}
+
+// Moves returns the progress of the shards that are moving away from this node, sorted by shard.
+func (n *Node) Moves() []mover.Progress { return n.movers.Moves() }

@@ -15,7 +15,7 @@ import (
 )
 
 // clusterModeClients returns a plain client for the cluster-mode port of each node.
-func clusterModeClients(t *testing.T, nodes []*server.Gateway) (clients []*redis.Client) {
+func clusterModeClients(t *testing.T, nodes []*server.Node) (clients []*redis.Client) {
 	t.Helper()
 	for _, g := range nodes {
 		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})

@@ -27,7 +27,7 @@ const pubsubTimeout = 20 * time.Second
 // pubsubCluster is an in-process cluster whose topology the test controls.
 type pubsubCluster struct {
 	t       testing.TB
-	nodes   []*server.Gateway
+	nodes   []*server.Node
 	clients []*redis.Client
 	topo    topology.Topology
 	members []topology.Member // includes nodes that have not joined yet
@@ -159,7 +159,7 @@ func (c *pubsubCluster) dial(node int) *respClient {
 	return dialRESP(c.t, c.nodes[node])
 }
 
-func dialRESP(t testing.TB, g *server.Gateway) *respClient {
+func dialRESP(t testing.TB, g *server.Node) *respClient {
 	t.Helper()
 	conn, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
@@ -378,7 +378,7 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 }
 
 // publishBursts publishes numbered messages in pipelines, some of which are transactions.
-func publishBursts(ctx context.Context, t *testing.T, g *server.Gateway, p, messages int) {
+func publishBursts(ctx context.Context, t *testing.T, g *server.Node, p, messages int) {
 	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer client.Close()
 	conn := client.Conn()

@@ -41,13 +41,13 @@ func rdbConfig(dir string, output *messageLog) server.Config {
 	return cfg
 }
 
-func clientOf(t *testing.T, g *server.Gateway) *redis.Client {
+func clientOf(t *testing.T, g *server.Node) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func startNode(t *testing.T, cfg server.Config) (*server.Gateway, *redis.Client) {
+func startNode(t *testing.T, cfg server.Config) (*server.Node, *redis.Client) {
 	t.Helper()
 	g, err := server.Start(cfg)
 	if err != nil {
@@ -57,7 +57,7 @@ func startNode(t *testing.T, cfg server.Config) (*server.Gateway, *redis.Client)
 }
 
 // stopGracefully shuts a node down as Ctrl-C would.
-func stopGracefully(g *server.Gateway) {
+func stopGracefully(g *server.Node) {
 	g.Shutdown(false)
 	<-g.Done()
 	g.Stop()
@@ -205,7 +205,7 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 func TestLastNodeSaves(t *testing.T) {
 	t.Parallel() // mostly waiting
 	dir, output := t.TempDir(), &messageLog{}
-	begin := func() (nodes []*server.Gateway, clients []*redis.Client) {
+	begin := func() (nodes []*server.Node, clients []*redis.Client) {
 		configs := bootstrapConfigs(t, 3)
 		for i := range configs {
 			configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add

@@ -18,7 +18,7 @@ import (
 )
 
 // setReplicationFactor sets the cluster's replication factor and waits until all replicas are in sync.
-func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
+func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 	t.Helper()
 	catalog := nodes[0].Server.Cluster.(interface {
 		SetSettings(ctx context.Context, pairs ...string) error
@@ -27,7 +27,7 @@ func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 		t.Fatal(err)
 	}
 	eventually(t, "all replicas to be in sync", func() bool {
-		d := nodes[0].Node.Env.Topology.Load()
+		d := nodes[0].Coordinator.Env.Topology.Load()
 		for i := range d.Members {
 			if d.Members[i].InSync[n-2].Member == 0 {
 				return false
@@ -38,12 +38,12 @@ func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 }
 
 // awaitStableTopology waits until a node has its share of the shards and its topology has not changed for a second.
-func awaitStableTopology(t testing.TB, g *server.Gateway) {
+func awaitStableTopology(t testing.TB, g *server.Node) {
 	t.Helper()
 	var last *topology.Topology
 	var since time.Time
 	eventually(t, "the shards to be balanced", func() bool {
-		d, own := g.Node.Env.Topology.Load(), 0
+		d, own := g.Coordinator.Env.Topology.Load(), 0
 		if d != last {
 			last, since = d, time.Now()
 		}
@@ -83,7 +83,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 	}
 	all := func() (n int64) {
 		for _, g := range nodes {
-			m := g.Node.Env.Memory
+			m := g.Coordinator.Env.Memory
 			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
 				t.Error("replica memory is not included in used memory")
 			}
@@ -100,27 +100,27 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
-	c, d := clients[0], nodes[0].Node.Env.Topology.Load()
+	c, d := clients[0], nodes[0].Coordinator.Env.Topology.Load()
 	eventually(t, "the shards to be balanced", func() bool {
 		var owned [4]int
-		d = nodes[0].Node.Env.Topology.Load()
+		d = nodes[0].Coordinator.Env.Topology.Load()
 		for _, a := range d.Assignments {
 			owned[a.Primary]++
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
 	next := placement.Replicas(d.Members, d.Self, 1)[0]
-	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
+	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Node) bool { return g.Coordinator.Env.Topology.Load().Self == next })].Coordinator.Env.Memory
 	key := func(of topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
-			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
+			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == of {
 				return k
 			}
 		}
 	}
 	write := func(of topology.MemberNumber, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
 	replicated := func(n topology.MemberNumber) bool {
-		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
+		return nodes[0].Coordinator.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
 	eventually(t, "the replicas to be removed", func() bool { return !replicated(d.Self) && !replicated(next) })
@@ -157,15 +157,15 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	setReplicationFactor(t, nodes, 2)
 	primary, successor := nodes[0], nodes[1]
 	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
-	before := primary.Node.Env.Topology.Load()
+	before := primary.Coordinator.Env.Topology.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	d.LocalMember().IncarnationID, d.LocalMember().Incarnation = d.LastIncarnationID+1, 0
 	for i := range d.Assignments {
-		d.Assignments[i].Primary = successor.Node.Env.Topology.Load().Self
+		d.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
 	}
 	primary.ApplyTopology(&d)
-	for _, h := range primary.Node.Env.Shards {
+	for _, h := range primary.Coordinator.Env.Shards {
 		h.Call(func(*engine.Engine) {})
 	}
 	primary.Log().Flush()
@@ -191,7 +191,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 	}
 	all.Wait()
 	time.Sleep(200 * time.Millisecond) // let the remaining keys expire
-	d := nodes[0].Node.Env.Topology.Load()
+	d := nodes[0].Coordinator.Env.Topology.Load()
 	for i, g := range nodes {
 		eventually(t, "the log to be committed", func() bool {
 			g.Log().Flush()
@@ -201,7 +201,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 		if err != nil || has == nil {
 			t.Fatal("no replica to promote: ", err)
 		}
-		for n, h := range g.Node.Env.Shards {
+		for n, h := range g.Coordinator.Env.Shards {
 			if d.Assignments[n].Primary != d.Members[i].Number {
 				continue
 			}

@@ -44,7 +44,7 @@ func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 // startInOrder starts one node in each directory. The first one bootstraps the cluster, and the others join it.
 func startInOrder(t *testing.T, log *messageLog, dirs ...string) (clients []*redis.Client, crash func()) {
 	t.Helper()
-	var nodes []*server.Gateway
+	var nodes []*server.Node
 	for i, cfg := range bootstrapConfigs(t, len(dirs)) {
 		cfg.Dump, cfg.Logger = rdbConfig(dirs[i], log).Dump, slog.New(slog.NewTextHandler(log, nil))
 		if cfg.Cluster.Expect = 0; i == 0 {
@@ -251,7 +251,7 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	configs := bootstrapConfigs(t, 1)
 	configs[0].Cluster.Dir = t.TempDir()
 	nodes, _ := joinAll(t, configs)
-	log := nodes[0].Node.Env.Log
+	log := nodes[0].Coordinator.Env.Log
 	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These records simulate transactions that ended long ago.
 		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}

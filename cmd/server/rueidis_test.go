@@ -66,7 +66,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 // TestRueidisCaches verifies rueidis's client-side cache: a cached key is served locally until it is invalidated by a
 // write on any node.
 func TestRueidisCaches(t *testing.T) {
-	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, g := range nodes {
 			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {
 				c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})

@@ -11,7 +11,7 @@ import (
 // TestScanIsDelegated verifies that a SCAN of another node's keys runs there in a single step. Pipelined SCANs may run
 // concurrently, but not with a write in the same pipeline.
 func TestScanIsDelegated(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for i := range 1000 {
 			if err := clients[0].Set(ctx, fmt.Sprint("key", i), i, 0).Err(); err != nil {

@@ -25,7 +25,7 @@ var counterScripts = []string{
 // TestPipelinedScripts verifies that pipelined scripts run once each and in order with other commands, whether their
 // batches succeed or are split up.
 func TestPipelinedScripts(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const each, depth, rounds = 3, 20, 20
 		shared := keysOn(nodes, 100)
 		var all sync.WaitGroup

@@ -18,7 +18,7 @@ import (
 // sharedCatalog is a fake catalog shared by all nodes of a test. Changes reach the nodes after a delay.
 type sharedCatalog struct {
 	session.Cluster
-	nodes []*server.Gateway
+	nodes []*server.Node
 
 	mu       sync.Mutex
 	settings []string
@@ -28,7 +28,7 @@ type sharedCatalog struct {
 
 const catalogLag = 20 * time.Millisecond
 
-func useSharedCatalog(t *testing.T, nodes []*server.Gateway) *sharedCatalog {
+func useSharedCatalog(t *testing.T, nodes []*server.Node) *sharedCatalog {
 	t.Helper()
 	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
 	for _, g := range nodes {
@@ -86,7 +86,7 @@ func (c *sharedCatalog) failWith(err error) {
 }
 
 func TestClusterWideSettings(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
 		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1, "client-output-buffer-limit", "pubsub 1mb 1k 5")
@@ -146,7 +146,7 @@ func TestScriptsInTheCatalog(t *testing.T) {
 		t.Error("the script is not in the catalog")
 	}
 	for _, g := range nodes { // simulates a restart of all nodes
-		g.Node.Env.Scripts.Flush()
+		g.Coordinator.Env.Scripts.Flush()
 	}
 	expect(t, clients[1], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[2], "7", "EVALSHA", sha(body), 0)
@@ -161,7 +161,7 @@ func TestScriptsInTheCatalog(t *testing.T) {
 
 // Cluster-wide commands in a transaction run in the order in which they were queued.
 func TestClusterWideCommandsInTransactions(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		useSharedCatalog(t, nodes)
 		ctx := t.Context()
 		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim", ReadTimeout: clusterTimeout})

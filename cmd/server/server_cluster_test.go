@@ -57,7 +57,7 @@ func sha(body string) string {
 const noScript = "NOSCRIPT No matching script. Please use EVAL."
 
 // withBothDrivers runs a test on a three-node cluster, once with each driver.
-func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
+func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Node, clients []*redis.Client)) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("portable=%v", portable), func(t *testing.T) {
 			nodes, clients := startStaticCluster(t, 3, 16, portable)
@@ -67,11 +67,11 @@ func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Gatew
 }
 
 func TestScriptsAreClusterWide(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const loaded, evaluated = "return {KEYS[1], ARGV[1]}", "return redis.call('GET', KEYS[1])"
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
 		for i, g := range nodes {
-			if !g.Node.Env.Scripts.Exists(sha(loaded)) {
+			if !g.Coordinator.Env.Scripts.Exists(sha(loaded)) {
 				t.Errorf("SCRIPT LOAD answered before node %d had the script", i+1)
 			}
 			expect(t, clients[i], "[k a]", "EVALSHA", sha(loaded), 1, "k", "a")
@@ -83,7 +83,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 		}
 		know := 0 // only the key's primary, which ran the script, should have it
 		for _, g := range nodes {
-			if g.Node.Env.Scripts.Exists(sha(evaluated)) {
+			if g.Coordinator.Env.Scripts.Exists(sha(evaluated)) {
 				know++
 			}
 		}
@@ -91,12 +91,12 @@ func TestScriptsAreClusterWide(t *testing.T) {
 			t.Errorf("%d nodes have the script after one EVAL, want 1", know)
 		}
 		expect(t, clients[2], "value", "EVALSHA_RO", strings.ToUpper(sha(evaluated)), 1, "key1")
-		if !nodes[2].Node.Env.Scripts.Exists(sha(evaluated)) {
+		if !nodes[2].Coordinator.Env.Scripts.Exists(sha(evaluated)) {
 			t.Error("a script fetched from another node was not cached")
 		}
 		expect(t, clients[2], noScript, "EVALSHA", sha("nothing"), 0)
 		expect(t, clients[2], noScript, "EVALSHA", "short", 0)
-		nodes[1].Node.Env.Scripts.Flush() // simulates a node that joined later
+		nodes[1].Coordinator.Env.Scripts.Flush() // simulates a node that joined later
 		expect(t, clients[1], "[k a]", "EVALSHA", sha(loaded), 1, "k", "a")
 		expect(t, clients[2], "OK", "SCRIPT", "FLUSH")
 		for _, c := range clients {
@@ -108,7 +108,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 
 // A pipeline stays in order while a script is fetched from another node, and a transaction can fetch scripts too.
 func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, _ []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, _ []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for round := range 5 {
 			body := fmt.Sprintf("return redis.call('APPEND', KEYS[1], 'b%d')", round)
@@ -156,10 +156,10 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	}
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "runs", func() bool { return nodes[1].Node.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1 })
+	until(t, "runs", func() bool { return nodes[1].Coordinator.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1 })
 	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "slow", nodes[2].Node.Env.ScriptTracker.Busy)
+	until(t, "slow", nodes[2].Coordinator.Env.ScriptTracker.Busy)
 	expect(t, clients[0], "OK", "SCRIPT", "KILL")
 	if err := <-slow; err == nil {
 		t.Error("the busy script was not killed")
@@ -200,7 +200,7 @@ func clientIDByName(t *testing.T, c *redis.Client, name string) (clientID string
 }
 
 func TestClientCommandsAreClusterWide(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		var others []*redis.Client
 		for i, g := range nodes {
 			c := redis.NewClient(&redis.Options{
@@ -258,7 +258,7 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 }
 
 func TestClusterWideInfo(t *testing.T) {
-	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i := range 90 {
 			expect(t, clients[i%3], "OK", "SET", fmt.Sprint("key", i), "v")
 		}
@@ -328,7 +328,7 @@ func TestClusterWideDebug(t *testing.T) {
 	for word, off := range map[string]bool{"0": true, "1": false} {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", word)
 		for i, g := range nodes {
-			for _, h := range g.Node.Env.Shards {
+			for _, h := range g.Coordinator.Env.Shards {
 				h.Call(func(e *engine.Engine) {
 					if e.KS.ActiveExpiryOff != off {
 						t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)

@@ -10,9 +10,9 @@ import (
 
 // busyShard locks the mailbox of one of the node's shards, so that the shard cannot be handed off, and returns the
 // function that unlocks it.
-func busyShard(t *testing.T, g *server.Gateway) (release func()) {
+func busyShard(t *testing.T, g *server.Node) (release func()) {
 	t.Helper()
-	for _, h := range g.Node.Env.Shards {
+	for _, h := range g.Coordinator.Env.Shards {
 		if h.RemotePrimary() == 0 {
 			eventually(t, "an idle shard", h.TryLock)
 			return h.Unlock

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestLongCommandsDoNotBlockOthers runs a command that stores up to a million elements. Other clients must be able to
@@ -99,9 +100,8 @@ func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int
 // TestCopyInSlices verifies that large values of all types are copied and renamed intact across shards, nodes and
 // databases.
 func TestCopyInSlices(t *testing.T) {
-	t.Setenv("TROUPE_TEST_SLICES", "50")
 	for nodes := 1; nodes <= 3; nodes += 2 {
-		_, clients := startStaticCluster(t, nodes, 4, false)
+		_, clients := startStaticCluster(t, nodes, 4, false, func(c *server.Config) { c.Test.SliceSize = 50 })
 		c, ctx := clients[0], context.Background()
 		do := func(args ...any) any {
 			t.Helper()

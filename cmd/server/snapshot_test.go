@@ -95,7 +95,7 @@ func checkPointInTime(t *testing.T, writer string, file []byte) {
 }
 
 // fullSync returns the RDB file that a node sends in response to SYNC, as it does for backups and `redis-cli --rdb`.
-func fullSync(t *testing.T, g *server.Gateway) []byte {
+func fullSync(t *testing.T, g *server.Node) []byte {
 	t.Helper()
 	conn, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {

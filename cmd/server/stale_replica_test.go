@@ -19,7 +19,7 @@ import (
 type observedCluster struct {
 	t       *testing.T
 	configs []server.Config
-	nodes   []*server.Gateway
+	nodes   []*server.Node
 	clients []*redis.Client
 	logs    []*syncBuffer
 	stops   []func()
@@ -79,18 +79,18 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 }
 
 func (c *observedCluster) topologyOf(i int) *topology.Topology {
-	return c.nodes[i].Node.Env.Topology.Load()
+	return c.nodes[i].Coordinator.Env.Topology.Load()
 }
 
 // index returns the position of a member in nodes.
 func (c *observedCluster) index(n topology.MemberNumber) int {
-	return slices.IndexFunc(c.nodes, func(g *server.Gateway) bool { return g.Node.Env.Topology.Load().Self == n })
+	return slices.IndexFunc(c.nodes, func(g *server.Node) bool { return g.Coordinator.Env.Topology.Load().Self == n })
 }
 
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.
 func (c *observedCluster) fill(i int) (keys []string) {
 	for n := 0; len(keys) < 10; n++ {
-		if key := fmt.Sprint("key", n); c.topologyOf(i).IsLocal(c.nodes[i].Node.Env.ShardOf([]byte(key))) {
+		if key := fmt.Sprint("key", n); c.topologyOf(i).IsLocal(c.nodes[i].Coordinator.Env.ShardOf([]byte(key))) {
 			expect(c.t, c.clients[i], "OK", "SET", key, key)
 			keys = append(keys, key)
 		}

@@ -29,18 +29,18 @@ func clientTarget(l *gateway.ListenInfo, cfg *Config) suggest.Target {
 }
 
 // Target returns how a client reaches this node, for the commands that the node suggests.
-func (g *Gateway) Target() suggest.Target {
-	if g.Server == nil {
+func (n *Node) Target() suggest.Target {
+	if n.Server == nil {
 		return suggest.Target{}
 	}
-	return g.Server.Target()
+	return n.Server.Target()
 }
 
 // withTarget wraps notify so that suggested commands in each message include this node's address. It returns nil if
 // notify is nil.
-func (g *Gateway) withTarget(notify func(string)) func(string) {
+func (n *Node) withTarget(notify func(string)) func(string) {
 	if notify == nil {
 		return nil
 	}
-	return func(text string) { notify(g.Target().Complete(text)) }
+	return func(text string) { notify(n.Target().Complete(text)) }
 }

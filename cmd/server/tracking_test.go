@@ -16,7 +16,7 @@ import (
 )
 
 // dialRESP3 opens a RESP3 connection to a node.
-func dialRESP3(t *testing.T, g *server.Gateway) *respClient {
+func dialRESP3(t *testing.T, g *server.Node) *respClient {
 	t.Helper()
 	w := dialRESP(t, g)
 	w.send("HELLO 3")
@@ -25,7 +25,7 @@ func dialRESP3(t *testing.T, g *server.Gateway) *respClient {
 }
 
 // onOneAndThreeNodes runs a test on a single node and on a three-node cluster.
-func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
+func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Node, clients []*redis.Client)) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			nodes, clients := startStaticCluster(t, n, 16, false)
@@ -37,7 +37,7 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Gatew
 // TestTracking verifies that a client on any node gets one invalidation when a key that it has read changes on any
 // node. For its own writes, the invalidation follows the reply.
 func TestTracking(t *testing.T) {
-	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, g := range nodes {
 			w, other := dialRESP3(t, g), clients[(i+1)%len(clients)]
 			w.do("CLIENT TRACKING ON", "+OK")
@@ -78,7 +78,7 @@ func TestTracking(t *testing.T) {
 
 // TestTrackingModes covers BCAST prefixes, REDIRECT to a client on another node, and NOLOOP.
 func TestTrackingModes(t *testing.T) {
-	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		last := len(nodes) - 1
 		w, wide, other := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[last]), clients[len(nodes)/2]
 		wide.do("CLIENT TRACKING ON BCAST PREFIX u: PREFIX v: NOLOOP", "+OK")
@@ -118,7 +118,7 @@ type cachingClient struct {
 	invalidations int         // number of invalidations received
 }
 
-func newCachingClient(t *testing.T, g *server.Gateway, mode string) *cachingClient {
+func newCachingClient(t *testing.T, g *server.Node, mode string) *cachingClient {
 	c := &cachingClient{respClient: dialRESP3(t, g), cache: map[string]string{}, pending: make(chan string, 1000)}
 	c.do("CLIENT TRACKING ON "+mode, "+OK")
 	c.SetDeadline(time.Time{})

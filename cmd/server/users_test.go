@@ -24,7 +24,7 @@ type textClient struct {
 }
 
 // dialAs connects to a node, and authenticates if AUTH arguments are given.
-func dialAs(t *testing.T, g *server.Gateway, auth ...string) textClient {
+func dialAs(t *testing.T, g *server.Node, auth ...string) textClient {
 	t.Helper()
 	c, err := resp.Dial(g.Addr().String(), longTimeout)
 	if err != nil {
@@ -119,7 +119,7 @@ func TestClusterWideUsers(t *testing.T) {
 }
 
 // checkConcurrentACLChanges verifies that no update is lost when all nodes change the same user concurrently.
-func checkConcurrentACLChanges(t *testing.T, nodes []*server.Gateway) {
+func checkConcurrentACLChanges(t *testing.T, nodes []*server.Node) {
 	var all sync.WaitGroup
 	for n, g := range nodes {
 		c := dialAs(t, g, "admin", "a")
@@ -137,7 +137,7 @@ func checkConcurrentACLChanges(t *testing.T, nodes []*server.Gateway) {
 
 // checkScriptACLs verifies that a script is subject to its user's rules whether it runs on the client's node, on
 // another node or across several. It must run once and be logged once.
-func checkScriptACLs(t *testing.T, nodes []*server.Gateway) {
+func checkScriptACLs(t *testing.T, nodes []*server.Node) {
 	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL LOG RESET", "OK")
 	const steal = `EVAL "redis.call('incr', KEYS[1]) return redis.call('get', '{' .. KEYS[1] .. '}')"`
@@ -170,7 +170,7 @@ func standaloneConfig() server.Config {
 	return cfg
 }
 
-func startStandalone(t *testing.T, cfg server.Config) *server.Gateway {
+func startStandalone(t *testing.T, cfg server.Config) *server.Node {
 	t.Helper()
 	g, err := server.Start(cfg)
 	if err != nil {

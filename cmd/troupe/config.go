@@ -180,14 +180,14 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 }
 
 // overriddenSettings returns a message for each specified setting for which the cluster has a different value.
-func overriddenSettings(flags *pflag.FlagSet, g *server.Gateway) (notes []string) {
+func overriddenSettings(flags *pflag.FlagSet, g *server.Node) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
 		// The node reports a replication factor mismatch itself.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
 			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
-	if f, shards := flags.Lookup("shards"), len(g.Node.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {
+	if f, shards := flags.Lookup("shards"), len(g.Coordinator.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {
 		notes = append(notes, fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))
 	}
 	return notes

@@ -22,6 +22,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/gcpolicy"
+	"github.com/troupedb/troupe/gateway/memory"
 )
 
 const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off its data to the\nother nodes. The last node saves the data to dump.rdb instead, which is loaded when a new cluster is bootstrapped\nin that directory. A second Ctrl-C exits immediately.\n\nNodes started by the same user on one machine form a cluster automatically, without any flags. Nodes authenticate\neach other with a shared cluster secret, by default the one in ~/.troupe/cluster.secret. Across a network, they\njoin only the addresses in --join, and they encrypt their traffic. In this example, three nodes on separate machines\nbootstrap a cluster as soon as all of them are running:\n\n    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once\n    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3\n    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe\n    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1\n\nTo add a node later, start it with --join but without --bootstrap-expect. Any node serves any key, and\n`troupe cluster status` shows the cluster's health. A majority of the voters (at most five nodes vote) must be up.\nWith --dir, a cluster whose nodes were all stopped or killed recovers automatically with all its keys, in whatever\norder the nodes start. Without --dir, they bootstrap a new cluster.\n\nFILE is a redis.conf. The node reports each directive that has no effect, and refuses to start if one would be\nunsafe to ignore. Every flag below is also a directive, and every CONFIG GET setting is also a flag. With a file,\nthe node uses dir as its working directory and ignores SIGHUP.\n\nFlags can also be set as environment variables, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags override\nvariables, and variables override the file."
@@ -80,13 +81,13 @@ func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 
 // runNode runs the node until it shuts down. It calls started each time the node starts serving, which happens again
 // after an in-process restart.
-func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config, *server.Gateway)) error {
+func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config, *server.Node)) error {
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
 	var err error
-	if cfg.ContainerMemory, err = server.ContainerMemoryLimit(); err != nil {
+	if cfg.ContainerMemory, err = memory.ContainerLimit(); err != nil {
 		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory", "error", err)
 	}
 	// Event loops hold on to their Ps while they wait, so GOMAXPROCS is raised below by one per loop. This leaves the
@@ -109,7 +110,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		}
 		started(&cfg, g)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
-		gc := gcpolicy.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
+		gc := gcpolicy.Start(g.CommandCount, cfg.Cluster != nil && cfg.Cluster.Witness)
 		waitForShutdown(cmd.Context(), g)
 		gc.Stop()
 		if err := stopNode(g); err != nil {
@@ -131,7 +132,7 @@ const stalledStopTimeout = 30 * time.Second
 
 // stopNode stops a node. It gives up on one that is stalled, because Stop waits for the event loops, and a process that
 // neither serves nor exits is not restarted by its supervisor.
-func stopNode(g *server.Gateway) error {
+func stopNode(g *server.Node) error {
 	stall := g.Server.Stall()
 	if stall.Description == "" {
 		g.Stop()
@@ -159,9 +160,9 @@ func restartReason(cfg *server.Config) string {
 }
 
 // printStarted prints the node's addresses, followed by the banner unless the node is a child of `troupe dev`.
-func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Gateway, child bool) {
+func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Node, child bool) {
 	at := strings.Join(listenAddresses(g.ListenInfo()), ", ")
-	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", at, len(g.Node.Env.Shards))
+	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n", at, len(g.Coordinator.Env.Shards))
 	if !child {
 		printBanner(cmd.OutOrStdout(), g, cfg)
 	}
@@ -189,7 +190,7 @@ const forceShutdownDelay = time.Second
 
 // waitForShutdown returns when the node is ready to stop. A signal or SHUTDOWN first makes the node hand off its
 // shards. A second Ctrl-C, but no other signal, cuts the handoff short.
-func waitForShutdown(ctx context.Context, g *server.Gateway) {
+func waitForShutdown(ctx context.Context, g *server.Node) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
 	defer signal.Stop(signals)
@@ -220,7 +221,7 @@ func waitForShutdown(ctx context.Context, g *server.Gateway) {
 }
 
 // printBanner prints how to connect to, monitor and stop a node that has just started.
-func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
+func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
 	addr := g.Addr()
 	host := addr.IP.String()
 	if addr.IP.IsUnspecified() {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
 )
 
 func repairCommand() *cobra.Command {
@@ -24,7 +24,7 @@ func repairCommand() *cobra.Command {
 			if err := requireLocalPath(dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
 			}
-			found, err := server.Repair(dir, true)
+			found, err := lifecycle.Repair(dir, true)
 			if err != nil {
 				return err
 			}
@@ -39,7 +39,7 @@ func repairCommand() *cobra.Command {
 			if err := confirmer.confirm(c, report.String()+"The remaining data can be salvaged."); err != nil {
 				return err
 			}
-			if _, err := server.Repair(dir, false); err != nil {
+			if _, err := lifecycle.Repair(dir, false); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged. You can start the node again.\n", report.String())

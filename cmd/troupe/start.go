@@ -132,7 +132,7 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 		pid.write()
 		progress(message)
 	}
-	return runNode(cmd, *n.cfg, func(cfg *server.Config, g *server.Gateway) {
+	return runNode(cmd, *n.cfg, func(cfg *server.Config, g *server.Node) {
 		pid.write()
 		for _, note := range overriddenSettings(cmd.Flags(), g) {
 			cfg.Notify(note)

@@ -43,7 +43,7 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 }
 
 // openClients opens n connections and runs two commands on each.
-func openClients(t *testing.T, g *server.Gateway, n int) {
+func openClients(t *testing.T, g *server.Node, n int) {
 	t.Helper()
 	reply := make([]byte, 100)
 	for range n {

@@ -227,7 +227,7 @@ func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
-	n.node.ApplyTopology(&mine)
+	n.node.ApplyTopology(&mine, nil)
 	for _, h := range n.node.Env.Shards {
 		done := make(chan struct{})
 		h.Send(shard.Func(func(*engine.Engine) { close(done) }))

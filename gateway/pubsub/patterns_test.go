@@ -18,7 +18,7 @@ func (c *rawClient) psubscribe(format string, n int) {
 }
 
 func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		admin, victim, prefixes := dial(t, g), dial(t, g), dial(t, g)
 		admin.do("ACL SETUSER attacker on >pw +psubscribe allchannels", "+OK")
 		admin.do("CONFIG SET notify-keyspace-events KA", "+OK")
@@ -52,7 +52,7 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 }
 
 func TestPipelineOfExpensiveMessagesKeepsItsOrder(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		p, publish := dial(t, g), "PUBLISH "+strings.Repeat("a", 1000)
 		dial(t, g).psubscribe("*b%d*", 50)
 		p.send(publish+" x", "PING", publish+"b7 x", "CLIENT REPLY SKIP", publish+" x", publish+"b17 x", "PING")

@@ -24,7 +24,7 @@ import (
 const testTimeout = 20 * time.Second
 
 // startNode starts a node with two event loops, or with the portable driver.
-func startNode(t *testing.T, portable bool) *server.Gateway {
+func startNode(t *testing.T, portable bool) *server.Node {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
@@ -37,7 +37,7 @@ func startNode(t *testing.T, portable bool) *server.Gateway {
 }
 
 // eachDriver runs a test with both drivers.
-func eachDriver(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
+func eachDriver(t *testing.T, f func(t *testing.T, g *server.Node)) {
 	for name, portable := range map[string]bool{"loops": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
 			g := startNode(t, portable)
@@ -54,7 +54,7 @@ type rawClient struct {
 	in *bufio.Reader
 }
 
-func dial(t *testing.T, g *server.Gateway) *rawClient {
+func dial(t *testing.T, g *server.Node) *rawClient {
 	t.Helper()
 	c, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
@@ -124,7 +124,7 @@ func (c *rawClient) do(command, want string) {
 }
 
 func TestOneReplyForEachName(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		c := dial(t, g)
 		c.send("SUBSCRIBE a b a", "PSUBSCRIBE a* b*", "SSUBSCRIBE s", "UNSUBSCRIBE b x", "UNSUBSCRIBE", "UNSUBSCRIBE",
 			"PUNSUBSCRIBE", "SUNSUBSCRIBE", "PING")
@@ -136,7 +136,7 @@ func TestOneReplyForEachName(t *testing.T) {
 }
 
 func TestMessages(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		two, three, p := dial(t, g), dial(t, g).resp3(), dial(t, g)
 		two.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		three.do("SUBSCRIBE ch", ">3 subscribe ch :1")
@@ -158,7 +158,7 @@ func TestMessages(t *testing.T) {
 
 // A subscribed publisher receives its own message before the reply to PUBLISH, and after messages published earlier.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		c, p := dial(t, g).resp3(), dial(t, g)
 		c.do("SUBSCRIBE ch", ">3 subscribe ch :1")
 		for i := range 50 {
@@ -170,7 +170,7 @@ func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 }
 
 func TestMessageIsDeliveredBeforeUnsubscribeReply(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		c, p := dial(t, g), dial(t, g)
 		for _, end := range []struct{ command, reply string }{
 			{"UNSUBSCRIBE ch", "*3 unsubscribe ch :0"}, {"UNSUBSCRIBE", "*3 unsubscribe ch :0"}, {"RESET", "+RESET"},
@@ -197,7 +197,7 @@ func TestMessagesAreDeliveredWithClientReplyOff(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScripts(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		c, p := dial(t, g), dial(t, g)
 		c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		p.send("MULTI", "PUBLISH ch one", "SET k v", "PUBLISH ch two", "EXEC")
@@ -218,7 +218,7 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 
 // Each subscriber receives all messages of each publisher, in order.
 func TestOrderOfEachPublisher(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		const publishers, messages, listeners = 6, 400, 6
 		var all sync.WaitGroup
 		for i := range listeners {
@@ -261,7 +261,7 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 }
 
 // publishAll publishes numbered messages in pipelines of 16.
-func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
+func publishAll(t *testing.T, g *server.Node, p, messages int) {
 	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: testTimeout})
 	defer client.Close()
 	for n := 0; n < messages; {
@@ -283,7 +283,7 @@ func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
 func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
-			eachDriver(t, func(t *testing.T, g *server.Gateway) {
+			eachDriver(t, func(t *testing.T, g *server.Node) {
 				slow, p := dial(t, g), dial(t, g)
 				p.send("*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$26\r\nclient-output-buffer-limit\r\n" +
 					fmt.Sprintf("$%d\r\npubsub %s", len("pubsub "+limit), limit))
@@ -320,7 +320,7 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 }
 
 func TestKeyspaceEvents(t *testing.T) {
-	eachDriver(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Node) {
 		c, p := dial(t, g), dial(t, g)
 		p.do("SET k before", "+OK")
 		c.do("PSUBSCRIBE __key*", "*3 psubscribe __key* :1")

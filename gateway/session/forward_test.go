@@ -323,7 +323,7 @@ func mallocs(f func()) int {
 
 // In steady state, forwarding a command does not allocate on either node.
 func TestForwardingDoesNotAllocate(t *testing.T) {
-	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" {
+	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" { // read in builds with the tag testhooks
 		t.Skip("the delayed log allocates")
 	}
 	tc := newTestCluster(t, 2, false)

@@ -24,7 +24,7 @@ const testTimeout = 30 * time.Second
 // testCluster is a set of in-process nodes whose topology the test controls.
 type testCluster struct {
 	t       testing.TB
-	nodes   []*server.Gateway
+	nodes   []*server.Node
 	topo    *topology.Topology
 	stopped []bool // indexed by node
 }
@@ -119,7 +119,7 @@ func (tc *testCluster) change(f func(d *topology.Topology)) {
 // settle waits until a shard on node i has processed the messages sent to it so far.
 func (tc *testCluster) settle(i, index int) {
 	done := make(chan struct{})
-	tc.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
+	tc.nodes[i].Coordinator.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
 	<-done
 }
 

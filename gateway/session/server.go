@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config/conf"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -19,7 +20,6 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -215,13 +215,6 @@ type LoadProgress struct {
 	Read, Total int64     // in bytes
 }
 
-// LogStatus describes the node's on-disk log.
-type LogStatus struct {
-	On, Full bool // Full is true if the disk is out of space
-	Bytes    int64
-	persist.Stats
-}
-
 // SaveStatus holds the persistence state that INFO reports.
 type SaveStatus struct {
 	Last    time.Time     // time of the cluster's last successful save, or zero
@@ -234,7 +227,7 @@ type SaveStatus struct {
 	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
 	Unloaded *stats.SnapshotFile
 	Loading  LoadProgress
-	Log      LogStatus
+	Log      lifecycle.LogStatus
 	Loaded   int // keys loaded when this node bootstrapped the cluster
 	Expired  int // keys skipped during that load because they had expired
 }
@@ -243,19 +236,10 @@ type SaveStatus struct {
 type Shutdown interface {
 	// Begin starts a shutdown and returns immediately. If the shutdown fails, it calls failed on any goroutine. failed
 	// may be nil.
-	Begin(o ShutdownOptions, failed func(reply.Error))
+	Begin(o lifecycle.ShutdownOptions, failed func(reply.Error))
 	// Abort cancels a shutdown. It returns false if none is in progress or it is too late to cancel. It may wait for
 	// the catalog.
 	Abort() bool
-}
-
-// ShutdownOptions holds the options of SHUTDOWN.
-type ShutdownOptions struct {
-	Now             bool // do not hand off shards
-	Force           bool // stop even if some shards cannot be handed off
-	Save            bool // if this is the only node, save regardless of the settings
-	NoSave          bool // do not save, regardless of the settings
-	IgnoreSaveError bool // stop even if the save fails
 }
 
 // Hub is the subset of the pub/sub hub that sessions use.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -67,14 +68,16 @@ func Build() (string, error) { return buildPlain() }
 func BuildNext() (string, error) { return buildNext() }
 
 var (
-	buildNext       = sync.OnceValues(func() (string, error) { return build("troupe-next", "-tags", "nextversion") })
+	buildNext       = sync.OnceValues(func() (string, error) { return build("troupe-next", "nextversion") })
 	buildPlain      = sync.OnceValues(func() (string, error) { return build("troupe") })
 	buildInvariants = sync.OnceValues(func() (string, error) {
-		return build("troupe-invariants", "-tags", "invariants")
+		return build("troupe-invariants", "invariants")
 	})
 )
 
-func build(name string, flags ...string) (string, error) {
+// build compiles cmd/troupe with the given build tags, and with testhooks, which makes it read the TROUPE_TEST_
+// environment variables.
+func build(name string, tags ...string) (string, error) {
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
@@ -85,7 +88,7 @@ func build(name string, flags ...string) (string, error) {
 		return "", err
 	}
 	bin := filepath.Join(dir, name)
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", bin}, flags, []string{"./cmd/troupe"})...)
+	cmd := exec.Command("go", "build", "-o", bin, "-tags", strings.Join(append(tags, "testhooks"), ","), "./cmd/troupe")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)

@@ -19,7 +19,7 @@ import (
 const Timeout = 20 * time.Second
 
 // Start starts a node on a free port, after applying the given changes to its configuration.
-func Start(t *testing.T, change ...func(*server.Config)) *server.Gateway {
+func Start(t *testing.T, change ...func(*server.Config)) *server.Node {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
@@ -45,7 +45,7 @@ type Client struct {
 }
 
 // Dial connects to the plain port.
-func Dial(t *testing.T, g *server.Gateway) *Client {
+func Dial(t *testing.T, g *server.Node) *Client {
 	t.Helper()
 	return DialAt(t, g.Addr())
 }

@@ -87,7 +87,7 @@ func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
 // clustered starts a node whose topology has three members: the node itself, which serves all requests in these tests,
 // a member that is up, and a member that is down.
-func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
+func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 	g := servertest.Start(t)
 	topo := g.Server.Env.Topology
 	d := *topo.Load()
@@ -325,7 +325,7 @@ func TestClusterOfOne(t *testing.T) {
 	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port || n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("%+v", st.Nodes)
 	}
-	if at := g.Node.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
+	if at := g.Coordinator.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
 		t.Errorf("shard %d: %+v", at, st.Shards[at])
 	}
 }

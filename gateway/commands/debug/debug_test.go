@@ -80,7 +80,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	g := servertest.Start(t)
 	c := servertest.Dial(t, g)
 	c.Expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
-	for _, h := range g.Node.Env.Shards {
+	for _, h := range g.Coordinator.Env.Shards {
 		var off bool
 		h.Call(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
 		if !off {

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -40,7 +41,7 @@ const (
 // skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
 func shutdown(s *session.Session, r *session.LocalCall) {
 	var abort bool
-	var o session.ShutdownOptions
+	var o lifecycle.ShutdownOptions
 	for i := 1; i < len(r.Args); i++ {
 		switch {
 		case handler.ArgIs(r, i, "nosave"):
@@ -59,7 +60,7 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	switch {
-	case abort && o != (session.ShutdownOptions{}), o.Save && o.NoSave:
+	case abort && o != (lifecycle.ShutdownOptions{}), o.Save && o.NoSave:
 		r.Out.Error(reply.ErrSyntax)
 	case abort:
 		abortShutdown(s)

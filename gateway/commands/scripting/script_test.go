@@ -154,9 +154,9 @@ func TestStopEndsScripts(t *testing.T) {
 	g := servertest.Start(t)
 	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
 	startUnkillableScript(other, c)
-	g.Node.Env.ScriptTracker.KillAll()
+	g.Coordinator.Env.ScriptTracker.KillAll()
 	expectKilled(c)
-	if n, _ := g.Node.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
+	if n, _ := g.Coordinator.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
 		t.Errorf("%d scripts are still running", n)
 	}
 }
@@ -186,7 +186,7 @@ func TestRandomNumbersDiffer(t *testing.T) {
 }
 
 // nodeWithPanickingCommand starts a node that has a local command, STUMBLE, which panics.
-func nodeWithPanickingCommand(t *testing.T) *server.Gateway {
+func nodeWithPanickingCommand(t *testing.T) *server.Node {
 	t.Helper()
 	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
 	before := commands.Commands

@@ -1,0 +1,52 @@
+package server
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.
+const ticksPerSecond = 10
+
+// tick gives each component its share of periodic work. seq is the sequence number of the tick.
+func (n *Node) tick(at time.Time, seq int) {
+	now := at.UnixMilli()
+	n.Coordinator.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
+	n.sagas.Tick(now)
+	if n.Server.Fenced() {
+		n.sagas.Fence()
+		n.Server.EachShard((*engine.Engine).RejectWaiters)
+	}
+	n.Server.Tracker.Tick()
+	n.Server.Sample(now)
+	n.Coordinator.Env.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
+	n.Server.WatchScripts(now)
+	if n.member != nil {
+		p := n.member.replication
+		if !n.Server.Fenced() {
+			p.Expire()
+		}
+		p.Collect(gateway.TickInterval / 4)
+		n.Server.Memory.Backlog.Store(p.Tick())
+		n.memory.Observe(at)
+	}
+	if seq%ticksPerSecond == 0 {
+		n.storage.Maintain(n.Coordinator.Env, n.CommandCount)
+		n.Server.ReapIdle(now)
+		n.saver.Tick(at)
+	}
+	n.memory.Broadcast(seq%ticksPerSecond == 0)
+}
+
+func (n *Node) startWatchdog() {
+	var replicationLoops watchdog.Loops
+	if n.member != nil {
+		replicationLoops = n.member.loop.Loops
+	}
+	clientLoops := func() []eventloop.PostFunc { return eventloop.Loops(n.driver) }
+	n.watchdog = watchdog.Start(n.Server, clientLoops, replicationLoops, n.log)
+}

@@ -1,0 +1,186 @@
+package server
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"runtime"
+	"time"
+
+	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/users"
+)
+
+// Config is the startup configuration of a node.
+type Config struct {
+	Bind            string // see gateway.BindAddresses
+	Port            int
+	PortExplicit    bool // Port was set explicitly, so never fall back to another port
+	ClusterModePort int  // port for cluster-mode clients; 0 picks a free port
+	// DerivedPorts lists, by flag name, the ports that are derived from the client port (see gateway.DerivedPort)
+	// instead of being taken from this configuration.
+	DerivedPorts []string
+	// ClusterEnabled makes Port serve cluster-mode clients. A separate cluster-mode port is then opened only if
+	// ClusterModePort is set.
+	ClusterEnabled bool
+	Shards         int
+	Loops          int // number of event loops; 0 means DefaultLoops
+	Portable       bool
+	ColdKeys       int  // see coordinator.Options
+	DedicatedProcs bool // see eventloop.Options
+	ClientConfig
+	Logger *slog.Logger
+	// Notify receives human-readable messages about loads, saves and shutdown progress. Progress receives the reason
+	// that startup is waiting. Either may be nil.
+	Notify, Progress func(string)
+	Level            *slog.LevelVar // level of Logger, for CONFIG SET loglevel; nil if it is fixed
+	Dump             DumpConfig
+	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
+	// from the Cluster configuration.
+	PeerListener *net.TCPListener
+	// PeerTLS configures mutual TLS for peer connections. If it is nil, they are not encrypted.
+	PeerTLS *PeerTLS
+	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.
+	Cluster *ClusterConfig
+	Test    TestHooks
+}
+
+// TestHooks changes the behavior of a node for tests. The zero value changes nothing.
+type TestHooks struct {
+	// CommitDelay, if not nil, gives the node a log and delays the commit of every change, which simulates a disk or a
+	// replica. With a delay of 0, changes commit immediately.
+	CommitDelay *time.Duration
+	// SliceSize, if not 0, makes every command that handles more than one element leave its event loop and run in
+	// slices of that many elements.
+	SliceSize int
+	// MoveCommitter stands in for the catalog when shard moves end. It is for nodes without a Cluster, whose topology
+	// comes from calls to Node.ApplyTopology.
+	MoveCommitter mover.Committer
+}
+
+// ConsoleConfig configures the HTTP port that serves the web console and the monitoring endpoints. The zero value
+// disables both, and alerts as well.
+type ConsoleConfig struct {
+	Port     int  // 0 disables the port
+	Explicit bool // Port is required; otherwise any free port may be used instead
+}
+
+// ClientConfig configures client authentication, resource limits and the console.
+type ClientConfig struct {
+	TLSOnly     bool // Port accepts only TLS connections
+	RequirePass string
+	Users       users.Config
+	MaxClients  int
+	EnableDebug string // enable-debug-command: no, yes or local
+	Console     ConsoleConfig
+	// ClientFiles are the TLS files to include in suggested commands if the node accepts only TLS connections.
+	ClientFiles suggest.Files
+	// MaxMemory and MaxMemoryPolicy use the syntax of CONFIG SET. An empty MaxMemory is derived from ContainerMemory.
+	MaxMemory, MaxMemoryPolicy string
+	// ContainerMemory is the result of memory.ContainerLimit: a number of bytes, or 0 if there is no limit.
+	ContainerMemory int64
+	// Settings holds the initial values of other settings by name, in the syntax of CONFIG SET.
+	Settings map[string]string
+}
+
+// Upper bounds enforced by Config.Validate.
+const (
+	maxShards     = 1024
+	maxMaxClients = 1 << 20
+)
+
+// DefaultConfig returns the default startup configuration.
+func DefaultConfig() Config {
+	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, ClientConfig: ClientConfig{
+		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
+	}}
+}
+
+// Validate returns an error that describes the first invalid value in c, if any.
+func (c *Config) Validate() error {
+	switch {
+	case c.Port < 0 || c.Port > 65535:
+		return fmt.Errorf("--port %d: must be between 0 (any free port) and 65535", c.Port)
+	case c.ClusterModePort < 0 || c.ClusterModePort > 65535:
+		return fmt.Errorf("--cluster-mode-port %d: must be between 0 (any free port) and 65535", c.ClusterModePort)
+	case c.Shards < 1 || c.Shards > maxShards:
+		return fmt.Errorf("--shards %d: must be between 1 and %d", c.Shards, maxShards)
+	case c.MaxClients < 1 || c.MaxClients > maxMaxClients:
+		return fmt.Errorf("--maxclients %d: must be between 1 and %d", c.MaxClients, maxMaxClients)
+	case c.EnableDebug != "no" && c.EnableDebug != "yes" && c.EnableDebug != "local":
+		return fmt.Errorf("--enable-debug-command %s: must be no, yes or local", c.EnableDebug)
+	case c.MaxMemory != "" && config.Validate("maxmemory", c.MaxMemory) != "":
+		return fmt.Errorf("--maxmemory %s: must be a size such as 2gb, or 0 for no limit", c.MaxMemory)
+	}
+	if reason := config.Validate("maxmemory-policy", c.MaxMemoryPolicy); reason != "" {
+		return fmt.Errorf("--maxmemory-policy %s: %s", c.MaxMemoryPolicy, reason)
+	}
+	return nil
+}
+
+// DefaultShards is the default number of shards. It was chosen by benchmarking.
+const DefaultShards = 16
+
+// ShardsFor returns the number of shards for a cluster that starts with the given number of nodes. The result is a
+// power of two that gives each node at least four shards, up to maxShards, so that load can be balanced and the cluster
+// can grow fourfold.
+func ShardsFor(nodes int) int {
+	const perNode = 4
+	shards := DefaultShards
+	for shards < maxShards && shards/perNode < nodes {
+		shards *= 2
+	}
+	return shards
+}
+
+// DefaultLoops returns the default number of event loops, which is one per two CPUs. With fewer loops than CPUs, each
+// loop handles more work per wakeup.
+func DefaultLoops() int { return max(1, runtime.GOMAXPROCS(0)/2) }
+
+// ClusterConfig configures a node's cluster membership.
+type ClusterConfig struct {
+	Name, Cluster, Zone string
+	// Host is the address at which peers and clients reach this node.
+	Host                            string
+	PeerPort, GossipPort, ActorPort int
+	Dir                             string
+	Join                            []string
+	Expect                          int
+	ReplicationFactor               int // applies if this node bootstraps the cluster; 0 means the default
+	Witness                         bool
+	Discoverable                    bool // see cluster.Options
+	Secret                          nodeauth.Secret
+	TLS                             *transport.TLS
+	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
+	// Dir.
+	Isolated bool
+	// JoinOptions are the flags, other than --cluster and --join, to include in the suggested command for adding a
+	// node.
+	JoinOptions []string
+}
+
+// PeerTLS configures mutual TLS for connections between nodes.
+type PeerTLS struct {
+	Client func(host string) *tls.Config
+	Server *tls.Config
+}
+
+// DumpConfig configures the Redis-compatible RDB file in which a node saves the cluster's keys. The zero value disables
+// the file.
+type DumpConfig struct {
+	Dir, Name string
+	// Save holds Redis save points, such as "3600 1 300 100". If any are set, the file is also written when the
+	// cluster's last node shuts down.
+	Save string
+	// Load makes the node load the file if it bootstraps a cluster.
+	Load bool
+	// NoLog disables the on-disk log (appendonly no) even if Cluster.Dir is set, so keys are persisted only in the RDB
+	// file. Otherwise Sync is the appendfsync policy, with "" meaning the default.
+	NoLog bool
+	Sync  string
+}

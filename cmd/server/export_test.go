@@ -1,0 +1,33 @@
+package server
+
+import (
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
+)
+
+// Log returns the node's log, or nil if it has none.
+func (n *Node) Log() *changelog.Log { return n.storage.Log() }
+
+// PromoteReplica stops the node's replica of another incarnation and returns its state.
+func (n *Node) PromoteReplica(of topology.IncarnationID) (*replay.State, error) {
+	return n.member.replication.Promote(of)
+}
+
+// RememberedOutcomes returns the number of finished transactions that a node remembers.
+func RememberedOutcomes(n *Node) int { return len(n.sagas.Outcomes()) }
+
+// HasExpiredOutcomes reports whether a node has begun to expire the outcomes in its log.
+func HasExpiredOutcomes(n *Node) bool { return n.storage.HasExpiredOutcomes() }
+
+// Suspect sets whether a peer is suspected to be down.
+func (n *Node) Suspect(to topology.MemberNumber, suspected bool) { n.peers.Suspect(to, suspected) }
+
+// BreakConns aborts the connections to a peer, which are then redialed.
+func (n *Node) BreakConns(to topology.MemberNumber) {
+	n.peers.Suspect(to, true)
+	n.peers.Suspect(to, false)
+}
+
+// ActiveMovers returns the number of moves of which this node is the source or the target.
+func (n *Node) ActiveMovers() int { return n.movers.Active() }

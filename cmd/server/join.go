@@ -1,0 +1,186 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/member"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/users"
+)
+
+// loadingReplyDelay is how long startup may take before the node begins answering clients with LOADING. Most nodes
+// start faster, so their first clients do not have to retry.
+const loadingReplyDelay = 700 * time.Millisecond
+
+// joinAndLoad joins the cluster, if one is configured, and loads the RDB file if this node bootstraps it. If that takes
+// longer than loadingReplyDelay, the node starts accepting clients and answers them with LOADING and the reason;
+// accepting reports whether it did so.
+func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	report := cfg.Progress
+	cfg.Progress = func(status string) {
+		n.Server.SetLoading(n.Target().Complete(status))
+		if report != nil {
+			report(status)
+		}
+	}
+	joined := make(chan error, 1)
+	go func() {
+		if cfg.Cluster == nil {
+			_, err := n.saver.Load(ctx, slices.Repeat([]uint64{1}, cfg.Shards), cfg.Progress)
+			joined <- err
+		} else {
+			joined <- n.joinCluster(ctx, cfg)
+		}
+	}()
+	slow, shutdownRequested := time.After(loadingReplyDelay), n.shutdown.Done()
+	for {
+		select {
+		case err := <-joined:
+			return accepting, err
+		case <-slow:
+			if err := n.acceptClients(); err != nil {
+				cancel()
+				return false, errors.Join(err, <-joined)
+			}
+			accepting = true
+		case <-shutdownRequested: // a client sent SHUTDOWN
+			shutdownRequested = nil
+			cancel()
+		}
+	}
+}
+
+// joinCluster makes the node a cluster member, and updates cfg with the cluster's number of shards and the listener for
+// peers.
+func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
+	c := cfg.Cluster
+	bind := cfg.internalHost(n.listeners.Hosts)
+	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
+		bind = c.Host // Clients and peers use different interfaces.
+	}
+	l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)))
+	if err != nil {
+		return listenError(bind, c, err)
+	}
+	storage := cluster.Storage{Dir: c.Dir}
+	if n.storage.Durable() {
+		diskFull := func(full bool) { session.SetDiskFull(&n.Server.Limits, full) }
+		if err := n.storage.Restore(cfg.Progress, n.sagas.Outcomes, diskFull); err != nil {
+			l.Close()
+			return err
+		}
+		storage.Disk = n.storage
+	}
+	n.cluster, err = cluster.Start(ctx, cluster.Options{
+		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
+		Endpoints: topology.Endpoints{
+			ClusterModePort: n.listeners.ClusterModeAddr.Port, ConsolePort: int(n.Server.Ports.Console.Load()),
+			Announced: config.AnnouncedAddress(n.Server.Config),
+		},
+		ClientPort: n.listeners.Addr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port,
+		GossipPort: c.GossipPort, ActorPort: c.ActorPort,
+		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
+		System: n.Coordinator.System, Commands: n.Coordinator.Table.NumberSet(),
+		Logger: n.log, Progress: n.joinProgress(cfg.Progress), BootstrapOptions: n.bootstrapOptions(cfg),
+	})
+	if err != nil {
+		l.Close()
+		return joinError(err)
+	}
+	cfg.Shards, cfg.PeerListener = n.cluster.Topology().Shards(), l.(*net.TCPListener)
+	return nil
+}
+
+// bootstrapOptions returns what the node contributes to a cluster that it bootstraps.
+func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
+	initial := append(catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
+	return cluster.BootstrapOptions{
+		Witness: cfg.Cluster.Witness, Isolated: cfg.Cluster.Isolated, Shards: cfg.Shards,
+		Settings:        n.requiredSettings(),
+		InitialSettings: func() []string { return slices.Concat(initial, n.saver.BootstrapSettings()) },
+		Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+			return n.saver.Load(ctx, epochs, cfg.Progress)
+		},
+	}
+}
+
+// catalogSettings returns, as name-value pairs, the catalog-only settings for a cluster that this node bootstraps.
+func catalogSettings(cfg *Config) (pairs []string) {
+	if n := cfg.Cluster.ReplicationFactor; n != 0 {
+		pairs = append(pairs, "replication-factor", strconv.Itoa(n))
+	}
+	for _, name := range config.CatalogOnly {
+		if value, given := cfg.Settings[name]; given {
+			pairs = append(pairs, name, value)
+		}
+	}
+	return pairs
+}
+
+// joinProgress returns the callback that reports progress while the node joins. Once the node knows its cluster, the
+// callback applies the cluster's settings, including the password, and lets operators see the missing members and
+// recover without them.
+func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, string) {
+	known := false
+	return func(w cluster.PendingNode, status string) {
+		if !known && w.Topology() != nil {
+			known = true
+			_ = n.Server.Config.Adopt(w.Settings()) // rejected settings are logged once the node has joined
+			n.Server.SetRecoverer(member.Waiting{PendingNode: w})
+		}
+		report(status)
+	}
+}
+
+// requiredSettings returns the startup settings that must match across the cluster, because access control must not
+// depend on which node a client connects to.
+func (n *Node) requiredSettings() (pairs []string) {
+	if pass := n.Server.Config.Value("requirepass"); pass != "" {
+		pairs = append(pairs, "requirepass", pass)
+	}
+	return pairs
+}
+
+// joinError turns a password mismatch with the cluster into an actionable error. It returns other errors unchanged.
+func joinError(err error) error {
+	switch {
+	case errors.Is(err, catalog.SettingDiffers):
+		return errors.New("--requirepass does not match the cluster's password: " +
+			"omit the flag to use the cluster's password, " +
+			"or run CONFIG SET requirepass on any member to change it on all nodes")
+	case errors.Is(err, catalog.SettingMissing):
+		return errors.New("--requirepass is set, but the cluster has no password: " +
+			"omit the flag, or run CONFIG SET requirepass on any member to protect all nodes")
+	}
+	return err
+}
+
+// listenError turns a failure to listen on the peer port into an actionable error.
+func listenError(bind string, c *ClusterConfig, err error) error {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("port %d is already in use: choose another port with --peer-port", c.PeerPort)
+	case errors.Is(err, syscall.EADDRNOTAVAIL) && bind == c.Host:
+		return fmt.Errorf("%s is not an address of this machine: "+
+			"if it is an external address, specify a local one with --bind, or use --bind 0.0.0.0", bind)
+	}
+	return fmt.Errorf("listen for peers on %s: %w", net.JoinHostPort(bind, strconv.Itoa(c.PeerPort)), err)
+}
+
+func isLoopback(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
+}

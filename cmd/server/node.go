@@ -1,0 +1,235 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/functions"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/filebudget"
+	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/gateway/redisync/downstream"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/gateway/watchdog"
+)
+
+// Node is a running node. It owns the components and connects them to each other.
+type Node struct {
+	Coordinator *coordinator.Node // the shards, and the environment of the transactions that span them
+	Server      *session.Server   // the state that client sessions share
+
+	log       *slog.Logger
+	logLines  *stats.LogBuffer // recent log lines, for the console
+	listeners *gateway.Listeners
+	failure   atomic.Pointer[error] // see Err
+
+	// These components are created by assemble, before the node knows its cluster.
+	storage    *lifecycle.Storage
+	hub        *pubsub.Hub
+	sagas      *coordinator.Coordinators
+	peers      *peer.Network
+	memory     *memory.Reporter
+	snapshots  *snapshot.Service
+	saver      *snapshot.Saver
+	downstream *downstream.Exporter
+	upstream   *upstream.Importer
+	shutdown   *lifecycle.Shutdown
+	files      filebudget.Budget
+	certs      *auth.TLSSource // nil if no client port uses TLS
+	gateways   *gateway.Supervisor
+	driver     eventloop.Driver // the event loops of the gateways
+
+	// These components are created by the later steps of start.
+	console     *console.Console // nil if the console is disabled
+	cluster     *cluster.Cluster // nil if the node is not in a cluster
+	member      *memberParts     // nil if the node is not in a cluster
+	movers      *mover.Manager
+	maintenance *gateway.Maintenance
+	watchdog    *watchdog.Watchdog
+}
+
+// Start starts a node. The node is serving clients when Start returns.
+func Start(cfg Config) (*Node, error) { return Join(context.Background(), cfg) }
+
+// Join is like Start, but ctx can cancel the wait for other nodes. If cfg.Cluster is set, the node is a cluster member
+// when Join returns successfully.
+func Join(ctx context.Context, cfg Config) (*Node, error) {
+	if err := cfg.Test.readEnvironment(); err != nil {
+		return nil, err
+	}
+	cfg.Loops = cmp.Or(cfg.Loops, DefaultLoops())
+	if cfg.Cluster != nil && cfg.Cluster.Witness {
+		cfg.Dump = DumpConfig{NoLog: true}
+	}
+	listeners, err := listen(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	n := &Node{listeners: listeners}
+	if cfg.Logger != nil {
+		n.logLines = stats.NewLogBuffer(cfg.Logger.Handler())
+		n.log = slog.New(suggest.LogHandler(n.logLines, n.Target))
+	}
+	cfg.Notify, cfg.Progress = n.withTarget(cfg.Notify), n.withTarget(cfg.Progress)
+	if err := n.start(ctx, &cfg); err != nil {
+		n.Stop()
+		return nil, n.Target().CompleteError(err)
+	}
+	return n, nil
+}
+
+// start takes a node whose sockets are open through the steps of its startup.
+func (n *Node) start(ctx context.Context, cfg *Config) error {
+	// 1. Build everything that does not depend on the cluster. There are no shards yet, because the cluster determines
+	// their number.
+	if err := n.assemble(cfg); err != nil {
+		return err
+	}
+
+	// 2. Start the console, so that it is available while the node waits for its peers.
+	n.Server.SetLoading("looking for the cluster")
+	if err := n.startConsole(cfg); err != nil {
+		return err
+	}
+
+	// 3. Restore the data directory, join the cluster, and load the RDB file if this node bootstraps the cluster. If
+	// that is slow, clients are accepted in the meantime and answered with LOADING.
+	accepting, err := n.joinAndLoad(ctx, cfg)
+	if err != nil {
+		return err
+	}
+
+	// 4. Tell the cluster what the RDB file contained.
+	var libraries *functions.Store
+	if n.cluster != nil {
+		libraries = functions.NewStore(n.cluster, n.Server.Env.Scripts, n.log)
+	}
+	if err := n.saver.PublishFunctions(ctx, libraries); err != nil {
+		return err
+	}
+	n.saver.Start(ctx, n.cluster)
+
+	// 5. Open the shards, resume recovered transactions, and start replicating and following the catalog.
+	if err := n.Server.FinishLoading(func() error { return n.openShards(cfg, libraries) }); err != nil {
+		return err
+	}
+	n.saver.CheckFiles()
+
+	// 6. Serve peers and clients.
+	if cfg.PeerListener != nil {
+		n.peers.Serve(cfg.PeerListener)
+	}
+	if !accepting {
+		if err := n.acceptClients(); err != nil {
+			return err
+		}
+	}
+
+	// 7. Start the background work.
+	if n.maintenance, err = gateway.StartMaintenance(n.Coordinator.System, n.tick); err != nil {
+		return err
+	}
+	n.startWatchdog()
+	n.upstream.Start()
+	return nil
+}
+
+// Stop stops the node. It flushes pending replies before it closes client connections. Components are nil only if the
+// startup failed before it reached them.
+func (n *Node) Stop() {
+	// 1. Stop the background work, because it uses the components that are stopped below.
+	if n.watchdog != nil {
+		n.watchdog.Stop()
+	}
+	if n.maintenance != nil {
+		if err := n.maintenance.Stop(); err != nil {
+			n.log.Warn("background work did not stop in time", "error", err)
+		}
+	}
+
+	// 2. Accept no more connections.
+	n.listeners.Close()
+	if n.console != nil {
+		n.console.Stop()
+	}
+
+	// 3. Stop everything that produces output.
+	if n.Server != nil {
+		n.interruptWork()
+		n.closeConnections()
+		n.saver.Stop()
+	}
+
+	// 4. Stop replicating and leave the catalog. This is safe only now that no more output can leave the node.
+	var incarnation uint64
+	if n.member != nil {
+		n.member.replication.Stop()
+		incarnation = n.member.incarnation
+	}
+	if n.cluster != nil {
+		n.cluster.Stop()
+	}
+
+	// 5. Stop the shards, and then close the log that they write to.
+	if n.Coordinator != nil {
+		n.Coordinator.Stop()
+	}
+	if n.storage != nil {
+		n.storage.Close(incarnation)
+	}
+}
+
+// interruptWork ends the long-running work on the node's shards.
+func (n *Node) interruptWork() {
+	n.upstream.Stop()
+	n.downstream.Stop()
+	if n.member != nil {
+		n.member.recovery.Stop()
+	}
+	n.storage.Stop()
+	n.saver.Cancel()
+	n.snapshots.Stop()
+	n.Server.Env.ScriptTracker.KillAll()
+	if n.movers != nil {
+		n.movers.Stop()
+	}
+}
+
+// closeConnections closes the connections to peers and clients, and stops the event loops.
+func (n *Node) closeConnections() {
+	n.peers.Stop()
+	if n.gateways != nil {
+		n.gateways.Stop()
+	}
+	n.peers.Wait()
+}
+
+// Addr returns the address that clients connect to.
+func (n *Node) Addr() *net.TCPAddr { return n.listeners.Addr }
+
+// ClusterModeAddr returns the address that cluster-mode clients connect to.
+func (n *Node) ClusterModeAddr() *net.TCPAddr { return n.listeners.ClusterModeAddr }
+
+// ConsoleAddr returns the address of the web console, or nil if it is disabled.
+func (n *Node) ConsoleAddr() *net.TCPAddr {
+	if n.console == nil {
+		return nil
+	}
+	return n.console.Addr()
+}

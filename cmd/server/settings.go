@@ -1,0 +1,101 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/config/apply"
+	"github.com/troupedb/troupe/gateway/filebudget"
+	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+// applySettings builds the node's runtime settings from cfg and puts them into effect.
+func (n *Node) applySettings(cfg *Config) error {
+	n.files = filebudget.Plan(filebudget.Needs{
+		Loops: cfg.Loops, Disk: n.storage.Durable(), Peers: cfg.Cluster != nil,
+		Console: cfg.Console.Port != 0, TLS: n.listeners.UsesTLS(),
+	})
+	maxClients, err := n.files.MaxClients(int64(cfg.MaxClients), n.log)
+	if err != nil {
+		return err
+	}
+	store, source, err := apply.NewStore(n.initialSettings(cfg, maxClients), apply.Targets{
+		Server: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memory, Files: n.files,
+		TLS: n.listeners.UsesTLS(), Level: cfg.Level, Logger: n.log,
+	})
+	if err != nil {
+		return err
+	}
+	n.Server.Config, n.certs = store, source
+	if store.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
+		n.Server.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return auth.ClientTLSConfig(store.Value) })
+	}
+	return cfg.Users.Apply(n.Server)
+}
+
+// defaultDumpName is Redis's default name for the RDB file.
+const defaultDumpName = "dump.rdb"
+
+// initialSettings returns the startup values of the settings by name, in the syntax of CONFIG SET.
+func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string {
+	initial := map[string]string{
+		"bind":                 cfg.Bind,
+		"port":                 strconv.Itoa(n.listeners.Port),
+		"cluster-mode-port":    strconv.Itoa(n.listeners.ClusterModeAddr.Port),
+		"tcp-backlog":          strconv.Itoa(listenBacklog()),
+		"io-threads":           strconv.Itoa(cfg.Loops),
+		"maxclients":           strconv.FormatInt(maxClients, 10),
+		"requirepass":          cfg.RequirePass,
+		"aclfile":              cfg.Users.File,
+		"enable-debug-command": cfg.EnableDebug,
+		"maxmemory-policy":     cfg.MaxMemoryPolicy,
+		"save":                 cfg.Dump.Save,
+		"dir":                  cfg.Dump.Dir,
+		"dbfilename":           cmp.Or(cfg.Dump.Name, defaultDumpName),
+	}
+	if n.storage.Durable() {
+		initial["appendonly"] = "yes"
+	}
+	if cfg.Dump.Sync != "" {
+		initial["appendfsync"] = cfg.Dump.Sync
+	}
+	if cfg.Level != nil {
+		initial["loglevel"] = config.LevelName(cfg.Level.Level())
+	}
+	maps.Copy(initial, memory.InitialSettings(cfg.MaxMemory, cfg.ContainerMemory, n.log))
+	maps.Copy(initial, cfg.Settings)
+	initial["tls-port"] = strconv.Itoa(n.listeners.TLSPort)
+	return initial
+}
+
+// adoptClusterSettings applies the cluster's settings, given as name-value pairs. If the cluster defines no users, or
+// no value for a catalog-only setting, the defaults apply instead of this node's startup values.
+func (n *Node) adoptClusterSettings(pairs []string) {
+	pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
+	if err := n.Server.Config.Adopt(pairs); err != nil {
+		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
+	}
+}
+
+// listenBacklog returns the length of the accept queue. Go always requests the system maximum.
+func listenBacklog() int {
+	const fallback = 128 // Go's default if the system maximum is unknown
+	text, err := os.ReadFile("/proc/sys/net/core/somaxconn")
+	if err != nil {
+		return fallback
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return fallback
+	}
+	return n
+}

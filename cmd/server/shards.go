@@ -1,0 +1,198 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"strconv"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/functions"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/member"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/shard/storage/persist"
+)
+
+// memberParts holds the components that only a cluster member has.
+type memberParts struct {
+	recovery    *recovery.Driver
+	loop        *peer.ReplicationLoop // reads the replication links
+	replication *replication.Manager
+	promoter    *lifecycle.Promoter
+	view        *member.Member // the cluster as sessions see it
+	incarnation uint64
+	isolated    bool
+}
+
+// openShards opens the node's shards and resumes recovered transactions. A cluster member then starts following the
+// catalog. libraries is nil if the node is not in a cluster.
+func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
+	if err := n.Coordinator.Open(cfg.Shards, n.saver.TakeKeyspaces()); err != nil {
+		return fmt.Errorf("start node: %w", err)
+	}
+	n.sagas.AttachShards()
+	n.storage.RestoreParticipants(n.sagas)
+	if n.cluster == nil {
+		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
+		return nil
+	}
+	n.assembleMember(cfg, libraries)
+	n.followCatalog(libraries)
+	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
+	n.storage.RetainHandedOff(n.Coordinator.Env.Topology.Load(), n.member.replication)
+	n.shutdown.Joined(&lifecycle.Member{
+		Cluster: n.cluster, Replication: n.member.replication, Persistent: cfg.Cluster.Dir != "",
+	})
+	return cfg.Users.Reconcile(n.Server, len(n.cluster.Topology().Members), n.log)
+}
+
+// assembleMember creates the components that need both the cluster and the shards.
+func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) {
+	c, env, d := cfg.Cluster, n.Coordinator.Env, n.cluster.Topology()
+	m := &memberParts{isolated: c.Isolated}
+	if me := d.LocalMember(); me != nil {
+		m.incarnation = me.Incarnation
+	}
+	m.recovery = n.storage.RecoveryNode().Drive(recovery.DriverOptions{
+		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Env: env,
+		CommandCount: n.CommandCount, Logger: n.log,
+		// Recovery points and replicas depend on each other. No sync is requested before followCatalog.
+		SyncReplicas: func(ctx context.Context, p *catalog.RecoveryPoint) (bool, error) {
+			return m.replication.Sync(ctx, p)
+		},
+	})
+	m.loop = peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver { return n.replicationDriver(cfg, h) })
+	m.replication = replication.New(replication.Options{
+		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
+		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology, Shards: env.Shards,
+		Network: m.loop, Suspected: n.peers.Suspected, Isolated: n.unreachable,
+		CommandCount: n.CommandCount, Outcomes: n.sagas.Outcomes, Logger: n.log,
+		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
+			return peer.DialReplica(ctx, n.peers, to)
+		},
+		EnableLog: func(ctx context.Context) error { return n.Coordinator.EnableLog(ctx, n.sagas) },
+		Memory: replication.Memory{
+			HasHeadroom: n.Server.HasMemory, Headroom: n.memory.ReplicaHeadroom, Node: &env.Memory.Memory,
+		},
+	})
+	env.Memory.SetReplicaCollector(m.replication.FreeDeleted)
+	m.promoter = lifecycle.NewPromoter(m.replication, n.sagas, env.Topology, n.log)
+	n.movers = n.newMovers(n.cluster, m.replication)
+	joinCommand := ""
+	if !c.Isolated {
+		gossipPort, _ := n.cluster.Ports()
+		joinCommand = suggest.Join(d.ClusterName, c.Host, gossipPort, c.JoinOptions)
+	}
+	m.view = member.New(n.cluster, n.Server, member.Options{
+		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
+		JoinCommand: joinCommand,
+	})
+	n.member, n.Server.Cluster = m, m.view
+}
+
+// replicationDriver starts the event loop that reads the replication links.
+func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Driver {
+	if cfg.DedicatedProcs {
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+	}
+	noKeepAlive := func() int { return 0 }
+	d, err := eventloop.New(eventloop.Options{
+		Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: n.driver,
+		// With appendfsync always, sessions block on fsync.
+		NonBlocking: func() bool { return !n.storage.Durable() || n.storage.Policy() != persist.Always },
+	}, h, noKeepAlive)
+	if err != nil { // For example, the process is out of file descriptors.
+		n.log.Warn("cannot start the replication event loop; using the slower portable driver", "error", err)
+		return eventloop.NewPortable(eventloop.Options{}, h, noKeepAlive)
+	}
+	return d
+}
+
+// unreachable reports whether this node has no open connection to any other member.
+func (n *Node) unreachable() bool {
+	d := n.Coordinator.Env.Topology.Load()
+	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
+		return m.Number != d.Self && n.peers.Reachable(m.Number)
+	})
+}
+
+// followCatalog starts passing the cluster's events to the components that handle them.
+func (n *Node) followCatalog(libraries *functions.Store) {
+	n.cluster.Run(cluster.Hooks{
+		TopologyChanged: n.ApplyTopology,
+		Suspect:         n.peers.Suspect,
+		LeaseChanged:    n.Server.RenewLease,
+		Loads:           n.member.view.ShardLoads,
+		Moves:           n.member.view.MoveProgress,
+		RecoveryPoint:   n.storage.RecoveryNode().Handle,
+		Stall:           n.Server.Stall,
+		Settings:        n.adoptClusterSettings,
+		Functions:       libraries.Install,
+		ScriptsFlushed:  n.Coordinator.Env.Scripts.Flush,
+		BeforeLeave:     n.Server.DrainClients,
+		Superseded:      n.shutdown.StopSuperseded,
+	})
+}
+
+// warnIgnoredReplicationFactor logs a warning if the node was started with a replication factor that the cluster does
+// not have.
+func (n *Node) warnIgnoredReplicationFactor(given int) {
+	if actual := n.Server.Config.Value("replication-factor"); given != 0 && strconv.Itoa(given) != actual {
+		n.log.Warn("--replication-factor only applies when bootstrapping a cluster; "+
+			"use CONFIG SET replication-factor to change it", "replication_factor", actual)
+	}
+}
+
+// ApplyTopology applies a newer topology to all components of the node. Calls must not overlap.
+func (n *Node) ApplyTopology(d *topology.Topology) {
+	m, before := n.member, n.Coordinator.Env.Topology.Load()
+	var replicas coordinator.Replicas
+	if m != nil {
+		replicas = m.promoter
+		prev, cur := before.LocalMember(), d.LocalMember()
+		if d.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
+			m.replication.CloseLinks()
+		}
+	}
+	if !n.Coordinator.ApplyTopology(d, replicas) {
+		return
+	}
+	if m != nil {
+		m.recovery.ApplyTopology(before, d)
+	}
+	n.hub.ApplyTopology(d)
+	n.Server.Tracker.ApplyTopology(d)
+	n.peers.Update(d)
+	n.movers.ApplyTopology(d)
+	n.Server.TopologyChanged(before, d)
+	n.sagas.Resend()
+	if m != nil {
+		m.replication.ApplyTopology(d)
+	}
+}
+
+// Membership returns a one-line description of the node's cluster, or "" if the node is standalone.
+func (n *Node) Membership() string {
+	if n.member == nil || n.member.isolated {
+		return ""
+	}
+	return n.member.view.Describe()
+}
+
+// QuorumWarning returns a warning if the loss of one node can cost the cluster its quorum, and "" otherwise.
+func (n *Node) QuorumWarning() string {
+	if n.member == nil {
+		return ""
+	}
+	return n.member.view.QuorumWarning()
+}

@@ -1,0 +1,154 @@
+package lifecycle
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// cleanShutdownFile is a file in --dir that records the last incarnation that synced its entire log before it exited.
+const cleanShutdownFile = "closed"
+
+// ID implements cluster.Disk.
+func (s *Storage) ID() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.restored.ID
+}
+
+// StoredShards implements cluster.Disk.
+func (s *Storage) StoredShards() (all []topology.StoredShard) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, d := range s.restored.Shards { // iteration order does not matter
+		all = append(all, topology.StoredShard{Shard: i, Epoch: d.Epoch, MoveID: d.Move})
+	}
+	return all
+}
+
+// MoveAside implements cluster.Disk.
+func (s *Storage) MoveAside() (path string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(time.Now().UnixMilli(), 10))
+	if err := os.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
+		return "", err
+	}
+	fs, err := vfs.OpenOS(filepath.Join(s.dir, dataDir))
+	if err != nil {
+		return "", err
+	}
+	id, err := s.store.SwitchDirectory(fs)
+	if err != nil {
+		return "", errors.Join(err, fs.Close())
+	}
+	s.restored.Close()
+	s.restored = &persist.Restored{ID: id}
+	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.restored.State)
+	err = errors.Join(err, s.fs.Close())
+	s.fs = fs
+	if err := persist.ReleaseReserved(path); err != nil {
+		s.logger.Warn("cannot release reserved disk space", "directory", path, "error", err)
+	}
+	return path, err
+}
+
+// RestartInfo implements cluster.Disk.
+func (s *Storage) RestartInfo() catalog.RestartInfo {
+	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // a missing file means no known clean shutdown
+	closed, _ := strconv.ParseUint(string(text), 10, 64)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return catalog.RestartInfo{
+		ReplicaLogs: replication.StoredReplicas(filepath.Join(s.dir, replicasDir)),
+		BootID:      s.points.Boot, CleanShutdown: closed, TruncatedAt: s.truncatedAt,
+	}
+}
+
+// ClaimSwitchoverShards implements cluster.Disk.
+func (s *Storage) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error {
+	all, err := replication.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), by, epochs)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, d := range all { // iteration order does not matter
+		if old, ok := s.restored.Shards[i]; ok {
+			old.KS.Close()
+		}
+		s.log.LogShardData(i, d.Epoch, d.KS)
+		s.restored.Shards[i] = d
+	}
+	return errors.Join(err, s.Sync())
+}
+
+// Truncate implements cluster.Disk. If it truncates the log, it reloads all data.
+func (s *Storage) Truncate(position uint64) error {
+	s.mu.Lock()
+	store, end := s.store, s.log.Last()
+	if s.truncatedAt = position; end <= position {
+		s.mu.Unlock()
+		return nil
+	}
+	s.store = nil
+	s.restored.Close()
+	s.mu.Unlock()
+	if err := store.Close(); err != nil {
+		return err
+	}
+	if err := persist.Truncate(s.fs, position, end); err != nil {
+		return err
+	}
+	return s.load()
+}
+
+// closeStore closes the store and, if that succeeds, records a clean shutdown for the given incarnation.
+func (s *Storage) closeStore(incarnation uint64) error {
+	if err := errors.Join(s.Sync(), s.store.Close()); err != nil || incarnation == 0 {
+		return err
+	}
+	f, err := os.Create(filepath.Join(s.dir, cleanShutdownFile))
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(strconv.FormatUint(incarnation, 10))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// ReplicaDisk returns the options with which the node stores its replicas of other nodes' shards.
+func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
+	if !s.Durable() {
+		return replication.DiskOptions{}
+	}
+	return replication.DiskOptions{
+		Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy,
+		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: s.points.AwaitNewPoint,
+		MinRewriteSize: func() int64 { return s.settings.Load().MinBytes },
+	}
+}
+
+// RetainHandedOff passes the on-disk data of the shards that this node handed off for a graceful restart to its
+// replicas, so that only the changes made since then have to be sent back.
+func (s *Storage) RetainHandedOff(d *topology.Topology, replicas *replication.Manager) {
+	if !s.Durable() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, a := range d.Assignments {
+		prev, ok := s.restored.HandedOff[i]
+		if ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == prev.Epoch+1 {
+			replicas.Retain(i, prev.Epoch, prev.KS)
+			delete(s.restored.HandedOff, i)
+		}
+	}
+	s.restored.CloseHandedOff()
+}

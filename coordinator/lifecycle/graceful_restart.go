@@ -1,0 +1,94 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster"
+)
+
+// A node that has an on-disk log and replicas stays a cluster member when it shuts down. This is a graceful restart:
+// the node switches its shards over to a replica without copying data, remains their preferred primary, and gets them
+// back when it starts again.
+
+const (
+	// switchoverTimeout is how long a graceful restart waits for a replica that holds all of the node's shards.
+	switchoverTimeout = 10 * time.Second
+	// pendingFailoverTimeout is how long a graceful restart first waits for this node to be promoted in place of a
+	// failed node. Without the promotion, that node's keys would be unavailable until one of the two returns.
+	pendingFailoverTimeout = 5 * time.Second
+	// switchoverRetryDelay is the delay before retrying a switchover that failed, for example because a transaction
+	// held locks.
+	switchoverRetryDelay = 20 * time.Millisecond
+)
+
+// prepareRestart switches the node's shards over to a replica and disconnects its clients. If no other node stays
+// up, the shards are retained instead. After an error the node keeps running, without the shards that it has already
+// switched over.
+func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, error) {
+	p := m.Replication
+	if d := m.Topology(); !s.storage.Durable() || d.ReplicationFactor < 2 || len(d.Members) < 2 {
+		return nothingHandedOff, errors.New("graceful restart requires an on-disk log and a replica")
+	}
+	if me := m.Topology().LocalMember(); me != nil && me.State == topology.Leaving && !me.Restarting {
+		return nothingHandedOff, errors.New("the node was drained and is leaving permanently")
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timeout := time.AfterFunc(switchoverTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
+	if err := m.BeginGracefulRestart(ctx); errors.Is(err, cluster.ErrNoMemberRemains) {
+		return announce(m, retained)
+	} else if err != nil {
+		return nothingHandedOff, err
+	}
+	for began := time.Now(); ; {
+		own, borrowed := localShards(m.Topology())
+		if len(own)+borrowed == 0 {
+			break
+		}
+		if m.IsLastMember() {
+			return announce(m, retained)
+		}
+		err := errors.New("waiting to return shards to their preferred primaries")
+		if p.FailoverPending() && time.Since(began) < pendingFailoverTimeout {
+			timeout.Reset(switchoverTimeout)
+			err = errors.New("waiting to be promoted for a failed node that has no other replica")
+		} else if len(own) > 0 {
+			if err = p.Switchover(ctx, 0, own, true); err == nil {
+				continue
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nothingHandedOff, err
+		case <-time.After(switchoverRetryDelay):
+		}
+	}
+	s.clients.Disconnect()
+	return announce(m, switchedOver)
+}
+
+// announce tells the cluster that the node is stopping, and returns result. A failure does not change the outcome,
+// because the other nodes then detect the shutdown on their own.
+func announce(m *Member, result outcome) (outcome, error) {
+	_ = m.AnnounceShutdown()
+	return result, nil
+}
+
+// localShards returns the shards that belong on this node, and the number of shards that it serves temporarily for
+// their preferred primaries.
+func localShards(d *topology.Topology) (own []int, borrowed int) {
+	for i, a := range d.Assignments {
+		switch {
+		case a.Primary != d.Self:
+		case a.PreferredPrimary != 0:
+			borrowed++
+		default:
+			own = append(own, i)
+		}
+	}
+	return own, borrowed
+}

@@ -1,0 +1,95 @@
+package lifecycle
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/replay"
+)
+
+// Promoter turns this node's replicas into open shards after a failover or a switchover. It implements
+// coordinator.Replicas.
+type Promoter struct {
+	replicas *replication.Manager
+	sagas    *coordinator.Coordinators
+	topology *topology.Store
+	log      *slog.Logger
+}
+
+// NewPromoter returns a Promoter for the given replicas.
+func NewPromoter(r *replication.Manager, sagas *coordinator.Coordinators, t *topology.Store, l *slog.Logger) *Promoter {
+	return &Promoter{replicas: r, sagas: sagas, topology: t, log: l}
+}
+
+// Promote returns the shards and transactions recovered from this node's replica of a failed primary, or nil
+// if there is no usable replica. It implements coordinator.Replicas.
+func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.RecoveredState {
+	found, err := p.replicas.Promote(primary)
+	if err != nil {
+		p.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
+	}
+	if found == nil {
+		if err == nil { // a previous incarnation of this node was promoted, and its log holds the prepare records
+			p.sagas.AdoptWithoutVotes(primary)
+		}
+		return nil
+	}
+	stale := slices.ContainsFunc(p.topology.Load().Assignments, func(a topology.Assignment) bool {
+		return a.PromotedFrom == primary && a.FromStaleReplica()
+	})
+	if stale {
+		// The other participants have decided these transactions without this replica, and may have forgotten them.
+		found.Prepared, found.Outcomes = nil, nil
+	}
+	recovered, err := coordinator.NewRecoveredState(primary, found)
+	if err != nil {
+		p.log.Error("failover failed: cannot recover prepared transactions; shards remain closed", "error", err)
+		found.Close()
+		return nil
+	}
+	if !stale {
+		recovered.RestoreParticipants(p.sagas)
+	}
+	return recovered
+}
+
+// AcceptSwitchover returns the given shards from this node's replica of the primary that handed them over. It
+// implements coordinator.Replicas.
+func (p *Promoter) AcceptSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard {
+	found, err := p.replicas.AcceptSwitchover(primary, shards)
+	if err != nil {
+		p.log.Error("switchover failed: local replica is unusable; shards remain closed", "error", err)
+	}
+	return found
+}
+
+// Retain implements coordinator.Replicas.
+func (p *Promoter) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
+	p.replicas.Retain(shard, epoch, ks)
+}
+
+// ReplicationCatalog implements replication.Catalog for a cluster member.
+type ReplicationCatalog struct {
+	*cluster.Cluster
+	// Applied holds the topology that the node's shards have applied, which may lag behind the catalog.
+	Applied *topology.Store
+}
+
+// Switchover implements replication.Catalog. After a failure it waits until this node has applied the topology that
+// settles the outcome.
+func (c ReplicationCatalog) Switchover(
+	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
+) error {
+	return c.Cluster.Switchover(ctx, to, shards, temporary, func(epoch uint64) {
+		for ctx.Err() == nil && c.Applied.Load().Epoch < epoch {
+			time.Sleep(time.Millisecond)
+		}
+	})
+}

@@ -1,0 +1,313 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// Storage holds a node's change log and, if the node has a data directory, its on-disk log and checkpoints. It is safe
+// for concurrent use once Restore has returned.
+type Storage struct {
+	log           *changelog.Log // nil if nothing will ever read the log
+	dir           string         // "" if there is no on-disk log
+	repairCommand string
+	logger        *slog.Logger
+	settings      atomic.Pointer[LogSettings]
+	points        recovery.Node
+	stopDelay     func() // stops the reader for StorageOptions.CommitDelay; may be nil
+
+	ctx    context.Context // cancelled by Stop
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	rewriting  atomic.Bool   // a checkpoint of all shards is running or about to start
+	nextExpiry atomic.Uint64 // the log position at which expireOutcomes is next due
+	pruning    atomic.Bool   // pruneSetAside is running, or has nothing left to do
+
+	mu            sync.Mutex
+	options       persist.Options
+	fs            *vfs.OS
+	store         *persist.Store    // nil if the data is in memory only
+	restored      *persist.Restored // data loaded from disk that no shard has claimed yet
+	recoveredTxns *coordinator.RecoveredTxns
+	truncatedAt   uint64 // see catalog.RestartInfo
+}
+
+// StorageOptions configures a Storage.
+type StorageOptions struct {
+	// Clustered is true if the node is a cluster member. The log of any other node has no readers.
+	Clustered bool
+	Dir       string // the node's --dir, or "" if it has none
+	NoLog     bool   // do not write the log to Dir
+	Witness   bool
+	// RepairCommand is the command to suggest if the data in Dir is corrupt.
+	RepairCommand string
+	// CommitDelay, if not nil, delays the commit of every change. Tests use it to simulate a disk or a replica.
+	CommitDelay *time.Duration
+	Logger      *slog.Logger
+}
+
+// LogSettings are the settings of the on-disk log that can change while the node runs.
+type LogSettings struct {
+	Policy persist.Policy
+	// A checkpoint is due once the log is at least MinBytes long and GrowthPercent larger than the last checkpoint.
+	GrowthPercent, MinBytes int64
+}
+
+const (
+	// dataDir is the subdirectory of --dir that holds the node's own shards.
+	dataDir = "data"
+	// replicasDir is the subdirectory of --dir that holds replicas of other nodes' shards.
+	replicasDir = "replicas"
+	// setAsidePrefix is the prefix of the name that dataDir is renamed to when the cluster no longer uses its data.
+	setAsidePrefix = "data-set-aside-"
+)
+
+// NewStorage creates a node's change log. It does not open the data directory; see Restore.
+func NewStorage(o StorageOptions) (*Storage, error) {
+	s := &Storage{logger: o.Logger, repairCommand: o.RepairCommand}
+	if !o.NoLog {
+		s.dir = o.Dir
+	} else if o.Dir != "" {
+		if _, err := os.Stat(filepath.Join(o.Dir, dataDir)); err == nil && o.Witness {
+			return nil, fmt.Errorf(
+				"--dir %s contains keys, but a witness stores none: give the witness its own directory", o.Dir)
+		} else if err == nil {
+			return nil, errLogIgnored(o.Dir)
+		}
+	}
+	switch {
+	case o.CommitDelay != nil:
+		s.log = changelog.New()
+		s.stopDelay = s.log.AddDelayedReader(*o.CommitDelay)
+	case s.dir != "":
+		s.log = changelog.New()
+	case o.Clustered:
+		s.log = changelog.NewAsleep() // The log stays disabled until replication needs it.
+	}
+	if s.dir != "" {
+		s.points.Log, s.points.Boot = s.log, recovery.BootID()
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// Log returns the node's change log, or nil if nothing will ever read it.
+func (s *Storage) Log() *changelog.Log { return s.log }
+
+// Dir returns the directory that holds the on-disk log, or "" if there is none.
+func (s *Storage) Dir() string { return s.dir }
+
+// Durable reports whether the node has an on-disk log.
+func (s *Storage) Durable() bool { return s.dir != "" }
+
+// Policy returns the current fsync policy.
+func (s *Storage) Policy() persist.Policy { return s.settings.Load().Policy }
+
+// Full reports whether the disk is out of space.
+func (s *Storage) Full() bool { return s.store != nil && s.store.Full() }
+
+// RecoveryNode returns the node's side of the recovery point protocol. The storage creates it because a checkpoint must
+// wait for a recovery point before it deletes log segments.
+func (s *Storage) RecoveryNode() *recovery.Node { return &s.points }
+
+// RestoreParticipants resumes the transactions that were found in the on-disk log.
+func (s *Storage) RestoreParticipants(sagas *coordinator.Coordinators) {
+	if s.recoveredTxns != nil {
+		s.recoveredTxns.RestoreParticipants(sagas)
+	}
+}
+
+// CheckNoLog returns an error if a node with appendonly yes has stored its data in dir.
+func CheckNoLog(dir string) error {
+	if _, ok := persist.Created(filepath.Join(dir, dataDir)); ok {
+		return errLogIgnored(dir)
+	}
+	return nil
+}
+
+// errLogIgnored returns the startup error for a directory whose append-only log would be ignored. The node must not
+// start, because any snapshot file next to the log may be older.
+func errLogIgnored(dir string) error {
+	return fmt.Errorf("%s contains keys that --appendonly no would ignore: start with --appendonly yes. "+
+		"To turn the log off, then stop the node with SHUTDOWN SAVE and move %s elsewhere",
+		dir, filepath.Join(dir, dataDir))
+}
+
+// Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
+// human-readable status messages. outcomes and full are passed on in persist.Options.
+func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
+	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
+		return fmt.Errorf(
+			"%s contains files that do not belong to Troupe: give the node its own directory with --dir", data)
+	}
+	fs, err := vfs.OpenOS(filepath.Join(s.dir, dataDir))
+	if errors.Is(err, vfs.ErrInUse) {
+		return fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", s.dir)
+	}
+	if err != nil {
+		return fmt.Errorf("--dir %s: %w", s.dir, err)
+	}
+	s.fs = fs
+	s.options = persist.Options{
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full,
+		AwaitRecoveryPoint: s.points.AwaitNewPoint, KeepHandedOff: true,
+		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
+	}
+	return s.load()
+}
+
+// load reads the node's data from disk and starts appending to the on-disk log.
+func (s *Storage) load() error {
+	o := s.options
+	origins := replication.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
+	defer origins.Close()
+	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), origins.Base
+	store, found, err := persist.Open(o)
+	switch {
+	case errors.Is(err, persist.ErrCorrupt):
+		return fmt.Errorf("load data from %s: %w. If you have no better copy, run `%s` to salvage the readable data",
+			filepath.Join(s.dir, dataDir), err, s.repairCommand)
+	case err != nil:
+		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.store, s.restored = store, found
+	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
+		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
+	}
+	found.Outcomes = nil // s.recoveredTxns holds the ones that are still needed.
+	if s.restored.TruncatedBytes > 0 {
+		s.logger.Warn("truncated an incomplete log tail left by a crash", "bytes", s.restored.TruncatedBytes)
+	}
+	return nil
+}
+
+// Repair makes the data in a node's --dir loadable again; see persist.Repair. If dryRun is set, it only reports the
+// damage.
+func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
+	if _, err := os.Stat(filepath.Join(dir, dataDir)); err != nil {
+		return nil, fmt.Errorf("%s contains no node data: %w", dir, err)
+	}
+	fs, err := vfs.OpenOS(filepath.Join(dir, dataDir))
+	if errors.Is(err, vfs.ErrInUse) {
+		return nil, fmt.Errorf("--dir %s is in use: stop the node first", dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer fs.Close()
+	return persist.Repair(fs, dryRun)
+}
+
+// TakeShard returns the data restored from disk for a shard and passes its ownership to the caller. It implements
+// coordinator.Options.RecoverShard.
+func (s *Storage) TakeShard(shard int) coordinator.RecoveredShard {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.restored == nil {
+		return coordinator.RecoveredShard{}
+	}
+	d, ok := s.restored.Shards[shard]
+	if !ok {
+		return coordinator.RecoveredShard{}
+	}
+	delete(s.restored.Shards, shard)
+	stored := topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}
+	return coordinator.RecoveredShard{StoredShard: stored, Data: d.KS, Txns: s.recoveredTxns}
+}
+
+// Sync makes everything in the log durable. It does nothing if the node has no on-disk log.
+func (s *Storage) Sync() error {
+	if s.store == nil {
+		return nil
+	}
+	s.log.Flush()
+	return s.store.Sync()
+}
+
+// Empty reports whether no shard data was restored from disk.
+func (s *Storage) Empty() bool { return s.store == nil || len(s.restored.Shards) == 0 }
+
+// ImportShards writes the given keyspaces to the log under the given epochs, and registers them as if they had been
+// restored from disk.
+func (s *Storage) ImportShards(data []*keyspace.Keyspace, epochs []uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, ks := range data {
+		s.log.LogShardData(i, epochs[i], ks)
+		s.restored.Shards[i] = replay.Shard{Epoch: epochs[i], KS: ks}
+	}
+	return s.store.Sync()
+}
+
+// ApplySettings applies new log settings.
+func (s *Storage) ApplySettings(l *LogSettings) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old := s.settings.Swap(l); old != nil && *old != *l && s.dir == "" && s.logger != nil {
+		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect with appendonly no")
+	}
+	if s.store != nil {
+		s.store.SetPolicy(l.Policy)
+	}
+}
+
+// LogStatus describes the on-disk log.
+type LogStatus struct {
+	On, Full bool // Full is true if the disk is out of space
+	Bytes    int64
+	persist.Stats
+}
+
+// Status returns the state of the on-disk log.
+func (s *Storage) Status() (st LogStatus) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store != nil {
+		st = LogStatus{On: true, Full: s.store.Full(), Bytes: s.store.Bytes(), Stats: s.store.Stats()}
+		st.Running = s.rewriting.Load() // true as soon as a checkpoint has been requested
+	}
+	return st
+}
+
+// Stop cancels checkpoints and waits for them. It must be called before the shards are stopped.
+func (s *Storage) Stop() {
+	s.cancel()
+	s.wg.Wait()
+}
+
+// Close syncs and closes the on-disk log, and records that the given incarnation shut down cleanly. incarnation is 0 if
+// the node never served as a member. Close must be called after the shards have stopped.
+func (s *Storage) Close(incarnation uint64) {
+	if s.store != nil {
+		if err := s.closeStore(incarnation); err != nil {
+			s.logger.Error("cannot flush the log to disk on shutdown", "error", err)
+		}
+	}
+	if s.fs != nil {
+		_ = s.fs.Close()
+	}
+	if s.stopDelay != nil {
+		s.stopDelay()
+	}
+}

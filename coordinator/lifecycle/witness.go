@@ -1,0 +1,35 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// A witness is a member that votes in the catalog but stores no keys. It lets a cluster of two data nodes survive the
+// loss of either one. It serves clients like any other gateway, so they need not know that it is a witness.
+
+// leaveAsWitness shuts down a witness. A witness with a --dir remains a member. It has no data to lose, so the shutdown
+// succeeds even if the cluster does not respond.
+func (s *Shutdown) leaveAsWitness(parent context.Context, m *Member) (outcome, error) {
+	ctx, cancel := context.WithTimeout(parent, switchoverTimeout)
+	defer cancel()
+	var err error
+	if !m.Persistent {
+		err = m.Leave(ctx, false)
+	} else if err = m.BeginGracefulRestart(ctx); parent.Err() == nil {
+		err = errors.Join(err, m.AnnounceShutdown())
+	}
+	if parent.Err() != nil {
+		return leaveOutcome(err) // the shutdown was aborted
+	}
+	s.clients.Disconnect()
+	return nothingHandedOff, nil
+}
+
+// isWitness reports whether this node is a witness.
+func isWitness(d *topology.Topology) bool {
+	me := d.LocalMember()
+	return me != nil && me.Witness
+}

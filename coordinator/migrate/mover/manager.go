@@ -1,0 +1,178 @@
+// Package mover runs shard moves. Each moving shard has a goroutine that feeds events to the state machines of package
+// migrate and carries out their actions on the shard, the network and the catalog.
+package mover
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/migrate"
+	"github.com/troupedb/troupe/shard"
+)
+
+// Committer records the outcome of shard moves in the catalog.
+type Committer interface {
+	// EndMove commits or aborts a move, retrying until ctx is done. It returns nil once the catalog has applied the
+	// change.
+	EndMove(ctx context.Context, shard int, move uint64, commit bool) error
+}
+
+// Peers sends frames to other nodes.
+type Peers interface {
+	// SendFrame sends a frame that consists of header and body. Delivery is not guaranteed.
+	SendFrame(to topology.MemberNumber, header, body []byte)
+	// Suspected reports whether a member is suspected to be down.
+	Suspected(topology.MemberNumber) bool
+}
+
+// Switcher moves a shard by a switchover, which copies no data.
+type Switcher interface {
+	// SwapRoles reports whether it has switched the shard over to the given member.
+	SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool
+}
+
+// Disk is the node's on-disk log.
+type Disk interface {
+	// Durable reports whether the node has an on-disk log.
+	Durable() bool
+	// Sync makes everything in the log durable.
+	Sync() error
+}
+
+// Options holds the dependencies of a Manager.
+type Options struct {
+	Shards    []*shard.Handle
+	Peers     Peers
+	Disk      Disk
+	Committer Committer // nil if the node is not in a cluster
+	Switcher  Switcher  // nil if the node does not replicate
+	// CommandCount returns the number of commands served. A move slows down while it rises.
+	CommandCount func() uint64
+	// OnPanic receives the value of a panic that a move has recovered from.
+	OnPanic func(any)
+	Logger  *slog.Logger
+}
+
+// Progress describes a move of which this node is the source.
+type Progress struct {
+	ID                        uint64
+	Shard                     int
+	From, To                  topology.MemberNumber
+	Phase                     string
+	Started                   int64 // in Unix milliseconds
+	Bytes, KeysSent, KeysLeft int64
+}
+
+// Manager tracks the shard moves of which this node is the source or the target. It is safe for concurrent use.
+type Manager struct {
+	o       Options
+	started time.Time
+	ctx     context.Context
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+
+	mu     sync.Mutex
+	active map[int]*mover
+}
+
+// New returns a Manager. The caller must pass frames from other nodes to HandleFrame, and report new connections to
+// PeerConnected.
+func New(o Options) *Manager {
+	m := &Manager{o: o, started: time.Now(), active: map[int]*mover{}}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m
+}
+
+// Active returns the number of moves of which this node is the source or the target.
+func (m *Manager) Active() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.active)
+}
+
+// Stop stops all movers immediately. Their moves end when the catalog notices that the node is down.
+func (m *Manager) Stop() {
+	m.mu.Lock()
+	m.cancel()
+	m.mu.Unlock()
+	m.wg.Wait()
+}
+
+// now returns a monotonic time in milliseconds.
+func (m *Manager) now() int64 { return time.Since(m.started).Milliseconds() }
+
+// ApplyTopology passes a new topology to the running movers and starts movers for new moves. The shards must already
+// have applied the topology.
+func (m *Manager) ApplyTopology(d *topology.Topology) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ctx.Err() != nil {
+		return
+	}
+	for i, p := range d.Assignments {
+		v := m.active[i]
+		if v == nil && p.MoveTarget != 0 && (p.Primary == d.Self || p.MoveTarget == d.Self) {
+			v = newMover(m, i)
+			m.active[i] = v
+			m.wg.Go(v.run)
+		}
+		if v != nil {
+			v.in.setAssignment(assignmentUpdate{p, d.Self})
+		}
+	}
+}
+
+// HandleFrame passes a frame to its shard's mover. It runs on an event loop. If there is no mover, the frame is
+// dropped: it is either late, or early and will be retransmitted.
+func (m *Manager) HandleFrame(from topology.MemberNumber, content []byte) error {
+	f, err := migrate.Parse(content)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	v := m.active[int(f.Shard)]
+	m.mu.Unlock()
+	if v != nil {
+		v.in.addFrame(from, f)
+	}
+	return nil
+}
+
+// PeerConnected is called on an event loop when a connection to a peer is established.
+func (m *Manager) PeerConnected(to topology.MemberNumber) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, v := range m.active {
+		v.in.addReconnected(to)
+	}
+}
+
+// removeIfIdle removes a mover that has no move in progress and no pending topology update. It reports whether it did.
+func (m *Manager) removeIfIdle(v *mover) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v.source != nil || v.target != nil || v.in.hasAssignment() {
+		return false
+	}
+	delete(m.active, v.shard)
+	return true
+}
+
+// Moves returns the progress of the shards that are moving away from this node, sorted by shard.
+func (m *Manager) Moves() []Progress {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	moves := []Progress{}
+	for _, v := range m.active {
+		if st := v.status.Load(); st != nil {
+			moves = append(moves, *st)
+		}
+	}
+	slices.SortFunc(moves, func(a, b Progress) int { return cmp.Compare(a.Shard, b.Shard) })
+	return moves
+}

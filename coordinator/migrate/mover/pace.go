@@ -1,0 +1,107 @@
+package mover
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/migrate"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// pacer keeps a shard move from slowing down clients. The state machine requests a chunk as soon as its window
+// allows, and the request waits here until it may run.
+//
+// While neither node is serving commands, chunks are sent as fast as possible. Otherwise they are sent one at a time,
+// each followed by a pause. Pauses are skipped when so many changes have built up behind the scan cursor that clients
+// would have to wait for them at the end of the move.
+type pacer struct {
+	pending          *migrate.ExportChunk // the request waiting to run, or nil
+	requestedAt      time.Time            // when the last chunk was requested; zero if none is in flight
+	sealing          bool                 // the shard is being sealed, so clients are blocked
+	pausedUntil      time.Time
+	lastCommandCount uint64 // this node's command count when it was last read
+	recentCommands   uint64 // client commands on both nodes since the last pause
+}
+
+const (
+	// maxPauseFactor is the longest pause after a chunk, as a multiple of the time from its request to its
+	// acknowledgement. If clients ran fewer commands than this, their number is used as the factor. A move therefore
+	// takes at most a sixth of the nodes' time while they are busy.
+	maxPauseFactor = 5
+	minMovePause   = time.Millisecond
+	maxMovePause   = 200 * time.Millisecond
+	// slowMovePeriod is how long a move may use long pauses. After that it favors finishing, because it may not be
+	// keeping up with the write rate.
+	slowMovePeriod = time.Minute
+	// maxIdleChunks is how many chunks may be in flight while clients are idle. A higher value would delay the next
+	// client command.
+	maxIdleChunks = 8
+)
+
+// pause starts the pause that follows a chunk. took is the chunk's round-trip time. Unless allowLong is set, the pause
+// is at most minMovePause.
+func (p *pacer) pause(took time.Duration, allowLong bool) {
+	factor := min(maxPauseFactor, p.recentCommands)
+	p.requestedAt, p.recentCommands = time.Time{}, 0
+	if factor == 0 {
+		return
+	}
+	if !allowLong {
+		took = 0
+	}
+	p.pausedUntil = time.Now().Add(min(max(time.Duration(factor)*took, minMovePause), maxMovePause))
+}
+
+// exportChunk exports the next chunk if one has been requested and pacing allows it.
+func (v *mover) exportChunk() {
+	a := v.pacer.pending
+	if a == nil || !v.mayExport() {
+		return
+	}
+	v.pacer.pending, v.pacer.requestedAt = nil, time.Now()
+	v.runWithResult(shardResult{move: a.Move}, func(e *engine.Engine, r *shardResult) {
+		r.chunk, r.done = e.ExportChunk(a.Move, a.Max)
+		r.err = nil
+		r.progress = e.ExportProgress()
+	})
+}
+
+func (v *mover) mayExport() bool {
+	p := &v.pacer
+	if p.sealing {
+		return true
+	}
+	p.recentCommands += v.commandDelta()
+	behind := v.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
+	limit := 1
+	if p.recentCommands == 0 || behind {
+		limit = maxIdleChunks
+	}
+	return v.source.Status().Unacked < limit && (behind || !time.Now().Before(p.pausedUntil))
+}
+
+// pauseIfAcked starts a pause once all chunks have been acknowledged.
+func (v *mover) pauseIfAcked() {
+	if p := &v.pacer; !p.requestedAt.IsZero() && p.pending != nil && v.source.Status().Unacked == 0 {
+		p.recentCommands += v.commandDelta()
+		p.pause(time.Since(p.requestedAt), time.Since(v.startedAt) < slowMovePeriod)
+	}
+}
+
+// commandDelta returns how many client commands this node has run since the previous call, including forwarded ones.
+func (v *mover) commandDelta() uint64 {
+	now, before := v.o.CommandCount(), v.pacer.lastCommandCount
+	v.pacer.lastCommandCount = now
+	return now - before
+}
+
+// appendCommandCount appends the body of an acknowledgement: the number of commands that the target has run since its
+// previous acknowledgement.
+func (v *mover) appendCommandCount(body []byte) []byte {
+	return binary.AppendUvarint(body, v.commandDelta())
+}
+
+func (v *mover) readCommandCount(body []byte) {
+	n, _ := binary.Uvarint(body) // 0 if the count is missing
+	v.pacer.recentCommands += n
+}

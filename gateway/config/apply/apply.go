@@ -1,0 +1,119 @@
+// Package apply puts settings into effect on the components of a running node.
+package apply
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/filebudget"
+	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/persist"
+)
+
+// Targets holds the components that settings apply to.
+type Targets struct {
+	Server   *session.Server
+	Storage  *lifecycle.Storage
+	Saver    *snapshot.Saver
+	Upstream *upstream.Importer
+	Memory   *memory.Reporter
+	Files    filebudget.Budget
+	TLS      bool           // some client port uses TLS
+	Level    *slog.LevelVar // nil if the log level cannot be changed
+	Logger   *slog.Logger
+}
+
+// NewStore returns a store that applies the initial settings, and all later changes, to t. If t.TLS is set, it also
+// returns the certificates of the client ports, which follow the settings as well.
+func NewStore(initial map[string]string, t Targets) (*config.Store, *auth.TLSSource, error) {
+	a := &applier{Targets: t}
+	store, err := config.New(initial, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t.TLS {
+		if a.certs, err = auth.NewTLSSource(a.tls, t.Logger); err != nil {
+			return nil, nil, fmt.Errorf("--%w", err)
+		}
+	}
+	return store, a.certs, nil
+}
+
+// applier implements config.Node.
+type applier struct {
+	Targets
+	tls   auth.TLSOptions // the latest TLS settings
+	certs *auth.TLSSource // nil if no client port uses TLS
+}
+
+// syncPolicies maps the values of appendfsync to sync policies.
+var syncPolicies = map[string]persist.Policy{
+	"everysec": persist.EverySecond, "always": persist.Always, "no": persist.Never,
+}
+
+// ClientCapacity implements config.Node.
+func (a *applier) ClientCapacity(n int64) int64 { return a.Files.ClientCapacity(n) }
+
+// Apply implements config.Node.
+func (a *applier) Apply(s *config.Snapshot) {
+	srv, env := a.Server, a.Server.Env
+	if a.Level != nil {
+		a.Level.Set(s.Level)
+	}
+	for _, setting := range s.Ineffective {
+		a.Logger.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
+	}
+	if a.tls = s.TLS; a.certs != nil {
+		a.certs.Set(s.TLS)
+	}
+	a.Saver.ApplySettings(s.Persistence)
+	log := s.Persistence.Log
+	a.Storage.ApplySettings(&lifecycle.LogSettings{
+		Policy: syncPolicies[log.Sync], GrowthPercent: log.GrowthPercent, MinBytes: log.MinBytes,
+	})
+	s.Limits.DiskFull = a.Storage.Full()
+	users, changed := a.loadUsers(s.Users)
+	s.Limits.Users = users
+	if old := srv.Limits.Load(); old != nil {
+		s.Limits.FullShards = old.FullShards
+	}
+	if srv.Limits.Store(s.Limits); changed {
+		srv.UsersChanged()
+	}
+	srv.Engine.Store(s.Engine)
+	env.Config.Store(s.Engine)
+	env.Memory.SetLimit(s.Engine.MaxMemory)
+	env.Memory.SetLatencyHook(nil)
+	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
+		env.Memory.SetLatencyHook(func(all, longest time.Duration) {
+			l.Record(stats.EvictionCycleEvent, all, threshold)
+			l.Record(stats.EvictionDelEvent, longest, threshold)
+		})
+	}
+	srv.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
+	a.Upstream.Changed()
+	srv.EvictClients()
+	a.Memory.Broadcast(false)
+}
+
+// loadUsers parses the stored users and reports whether they differ from the current ones.
+func (a *applier) loadUsers(stored acl.Stored) (users *acl.Users, changed bool) {
+	if l := a.Server.Limits.Load(); l != nil && l.Users.Stored == stored {
+		return l.Users, false
+	}
+	users, err := acl.Read(a.Server.Table, stored)
+	if err != nil {
+		a.Logger.Error("cannot parse some ACL users; they are denied all commands on this node", "error", err)
+	}
+	return users, true
+}

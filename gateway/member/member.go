@@ -1,0 +1,120 @@
+// Package member presents a node's cluster membership to client sessions. It combines the catalog with what only this
+// node knows, such as its peer connections, replicas and shard moves.
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/functions"
+	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Options holds the components that a Member draws on.
+type Options struct {
+	Peers       *peer.Network
+	Replication *replication.Manager
+	Recovery    *recovery.Driver
+	Moves       *mover.Manager
+	Functions   *functions.Store
+	// JoinCommand is the command that adds a node to the cluster, or "" if the node is isolated.
+	JoinCommand string
+}
+
+// Member implements session.Cluster, and the optional interfaces that commands look for in it.
+type Member struct {
+	*cluster.Cluster
+	srv *session.Server
+	o   Options
+}
+
+// Commands look for these interfaces with type assertions, so a missing method would otherwise go unnoticed.
+var _ interface {
+	session.Cluster
+	session.CatalogLog
+	session.ClusterSettings
+	session.FlusherSource
+	session.FunctionStore
+	session.Joinable
+	session.LossAcknowledger
+	session.RejectionCounter
+	session.ReplicaSource
+	session.ScriptStore
+	session.SettingsSwapper
+} = (*Member)(nil)
+
+// New returns the Member of a node that has joined c.
+func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
+	return &Member{Cluster: c, srv: srv, o: o}
+}
+
+// ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
+// yet open are omitted, so the previous primary's last report stays in effect.
+func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
+	d := m.srv.Env.Topology.Load()
+	for i, h := range m.srv.Env.Shards {
+		if d.IsLocal(i) && h.RemotePrimary() == 0 {
+			resident := h.Stats().Resident.Load()
+			loads = append(loads, catalog.ShardLoad{
+				Shard: i, Keys: h.Stats().Keys.Load(), Load: resident / catalog.LoadUnit,
+				OpsPerSec: int64(m.srv.Samples.ShardRates.Rate(i)),
+			})
+		}
+	}
+	return loads
+}
+
+// MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
+func (m *Member) MoveProgress() (all []cluster.Move) {
+	now := time.Now().UnixMilli()
+	for _, v := range m.o.Moves.Moves() {
+		all = append(all, cluster.Move{
+			Shard: v.Shard, ID: v.ID, Phase: v.Phase, Age: now - v.Started,
+			Keys: v.KeysSent, Bytes: v.Bytes, KeysLeft: v.KeysLeft,
+		})
+	}
+	return append(all, m.o.Replication.SyncProgress()...)
+}
+
+// JoinCommand implements session.Joinable.
+func (m *Member) JoinCommand() string { return m.o.JoinCommand }
+
+// Links implements session.Cluster.
+func (m *Member) Links() []session.PeerLink {
+	var links []session.PeerLink
+	for _, l := range m.o.Peers.Links() {
+		links = append(links, session.PeerLink{
+			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
+		})
+	}
+	return links
+}
+
+// SwapFunctions implements session.FunctionStore.
+func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
+	return m.o.Functions.SwapFunctions(ctx, prev, next)
+}
+
+// Flusher implements session.FlusherSource.
+func (m *Member) Flusher() *recovery.Flusher { return m.o.Recovery.Flusher() }
+
+// ReplicationStats implements session.ReplicaSource.
+func (m *Member) ReplicationStats() replication.Stats { return m.o.Replication.Stats() }
+
+// HasRecoveryPoint implements session.ReplicaSource.
+func (m *Member) HasRecoveryPoint() bool {
+	return len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
+}
+
+// ViewReplica implements session.ReplicaSource.
+func (m *Member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
+	return m.o.Replication.Peek(shard, f)
+}

@@ -1,0 +1,141 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// Status implements session.Cluster. The details that members report in their heartbeats come from the catalog leader,
+// and are missing if the leader does not respond.
+func (m *Member) Status(ctx context.Context) (*session.ClusterStatus, error) {
+	r, _ := m.Report(ctx)
+	st := session.StatusOf(m.Topology())
+	addReport(st, &r, time.Now().UnixMilli())
+	if self := st.Node(st.Self); self != nil {
+		self.Stall = m.srv.Stall().Description
+	}
+	st.ApplyLocalView(!m.srv.Fenced(), m.o.Peers.Suspected)
+	if !st.Quorum {
+		addMissing(st, m.Missing())
+	}
+	st.Links, st.JoinCommand = m.Links(), m.o.JoinCommand
+	return st, nil
+}
+
+// addMissing records the missing nodes and their shards in st.
+func addMissing(st *session.ClusterStatus, missing cluster.Missing) {
+	st.Missing = &session.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
+	for i := range st.Nodes { // a new incarnation of a missing node may be running without its data
+		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != topology.Down.String() {
+			n.State, n.Since = session.Unreachable, 0
+		}
+	}
+}
+
+// addReport merges the catalog leader's report into st.
+func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
+	for i := range st.Shards {
+		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
+			st.Shards[i].Keys = r.Keys[i]
+		}
+	}
+	for _, h := range r.Heartbeats {
+		if n := st.Node(h.Member); n != nil {
+			n.LastHeartbeat, n.Stall = now-h.Age, h.Stall
+		}
+	}
+	for i := range st.Nodes {
+		st.Nodes[i].Keys = nodeKeyCount(st, st.Nodes[i].Number)
+	}
+	for _, m := range r.Plan {
+		st.Planned = append(st.Planned,
+			session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
+	}
+	for _, v := range r.Moves {
+		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
+			if n := st.Node(st.Shards[v.Shard].Primary); n != nil && len(n.Syncing) > 0 {
+				n.SyncETA = max(n.SyncETA, now+v.Age*v.KeysLeft/v.Keys)
+			}
+		}
+		for i := range st.Moves {
+			if to := &st.Moves[i]; to.ID == v.ID {
+				to.Phase, to.Started = v.Phase, now-v.Age
+				to.Bytes, to.KeysSent, to.KeysLeft = v.Bytes, v.Keys, v.KeysLeft
+			}
+		}
+	}
+}
+
+// nodeKeyCount returns the number of keys in the shards of node n, or session.Unknown if any shard's count is unknown.
+func nodeKeyCount(st *session.ClusterStatus, n topology.MemberNumber) (keys int64) {
+	for i := range st.Shards {
+		switch s := &st.Shards[i]; {
+		case s.Primary != n:
+		case s.Keys == session.Unknown:
+			return session.Unknown
+		default:
+			keys += s.Keys
+		}
+	}
+	return keys
+}
+
+// Waiting implements session.Recoverer for a restarted node that is waiting for the other members of its cluster.
+type Waiting struct{ cluster.PendingNode }
+
+// Status implements session.Recoverer.
+func (w Waiting) Status(context.Context) (*session.ClusterStatus, error) {
+	d := w.Topology()
+	if d == nil {
+		return nil, errors.New("this node no longer has any cluster state and is joining as a new member")
+	}
+	st := session.StatusOf(d)
+	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
+	addMissing(st, w.Missing())
+	return st, nil
+}
+
+// Describe returns a one-line description of the node's cluster.
+func (m *Member) Describe() string {
+	d := m.Topology()
+	gossip, _ := m.Ports()
+	nodes := "1 node"
+	if n := len(d.Members); n > 1 {
+		nodes = fmt.Sprintf("%d nodes", n)
+	}
+	about := fmt.Sprintf("%s, %s; this node is %s", d.ClusterName, nodes, m.Name())
+	if gossip != membership.DefaultPort { // --join assumes the default port
+		about += fmt.Sprintf(", gossip port %d", gossip)
+	}
+	return about
+}
+
+// QuorumWarning returns a warning, with a suggested action, if the cluster has exactly two nodes and no witness.
+// Otherwise it returns "".
+func (m *Member) QuorumWarning() string {
+	d := m.Topology()
+	if len(d.Members) != 2 || cluster.HasWitness(d) {
+		return ""
+	}
+	needed := "either node"
+	if len(d.Voters) == 1 && d.Member(d.Voters[0]) != nil {
+		needed = d.Member(d.Voters[0]).Name
+	}
+	until := "the failed node returns"
+	disklessVoter := func(n topology.Member) bool { return n.DiskID == 0 && slices.Contains(d.Voters, n.Number) }
+	if slices.ContainsFunc(d.Members, disklessVoter) {
+		until = "you run `troupe cluster recover`" // a voter without a disk loses its vote on exit
+	}
+	witness := m.o.JoinCommand + " --witness"
+	return m.srv.Target().Complete(fmt.Sprintf(
+		"A two-node cluster can lose quorum: if %s fails, all keys are unavailable until %s. "+
+			"Add a third node, or start a witness with `%s`.", needed, until, witness))
+}

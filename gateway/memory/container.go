@@ -1,0 +1,55 @@
+// Package memory derives a node's memory limit from its container, and tells other nodes when the node is full.
+package memory
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"strconv"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// ContainerLimit returns the memory limit of the process's control group (version 1 or 2) in bytes, or 0 if there
+// is none.
+func ContainerLimit() (int64, error) {
+	limit, err := memlimit.FromCgroup()
+	switch {
+	case errors.Is(err, memlimit.ErrNoLimit), errors.Is(err, memlimit.ErrNoCgroup),
+		errors.Is(err, memlimit.ErrCgroupsNotSupported):
+		return 0, nil
+	case err != nil:
+		return 0, fmt.Errorf("read the cgroup memory limit: %w", err)
+	}
+	return int64(min(limit, math.MaxInt64)), nil
+}
+
+// These constants divide a container's memory by default. Memory that is not assigned to data is headroom for overhead,
+// fragmentation and garbage on the Go heap.
+const (
+	containerDataPercent = 70
+	// minContainerHeadroom covers the overhead that does not depend on the amount of data: the program itself and the
+	// replication backlog. In a very small container, data still gets minContainerDataPercent.
+	minContainerHeadroom    = 128 << 20
+	minContainerDataPercent = 25
+	containerClientsPercent = 10
+)
+
+// InitialSettings returns the initial values of maxmemory and, if it is derived too, of maxmemory-clients. An explicit
+// maxMemory, including 0, takes precedence over limit, which is the result of ContainerLimit.
+func InitialSettings(maxMemory string, limit int64, log *slog.Logger) map[string]string {
+	switch {
+	case maxMemory != "":
+		return map[string]string{"maxmemory": maxMemory}
+	case limit == 0:
+		return nil
+	}
+	percent := limit / 100
+	data := max(min(percent*containerDataPercent, limit-minContainerHeadroom), percent*minContainerDataPercent)
+	log.Info("maxmemory derived from the container memory limit", "maxmemory", data, "container_limit", limit)
+	return map[string]string{
+		"maxmemory":         strconv.FormatInt(data, 10),
+		"maxmemory-clients": strconv.FormatInt(percent*containerClientsPercent, 10),
+	}
+}

@@ -1,0 +1,158 @@
+package memory
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// topicMemory is the peer topic on which a node reports whether it is full, meaning that it exceeds maxmemory and
+// cannot evict. Other nodes then reject commands that need memory on that node before running them. A full node repeats
+// the message periodically.
+//
+// A message is one byte for the full flag, followed by a two-byte index for each of the node's shards that has reached
+// data.Capacity.
+const topicMemory peer.Topic = 'R'
+
+var errMemoryMessage = errors.New("malformed memory status message")
+
+// handleReport handles a topicMemory message from another node.
+func (r *Reporter) handleReport(from topology.MemberNumber, content []byte, _ func([]byte)) error {
+	if len(content)%2 != 1 || content[0] > 1 {
+		return errMemoryMessage
+	}
+	r.srv.ReportFull(from, content[0] == 1)
+	var shards []int
+	for b := range slices.Chunk(content[1:], 2) {
+		shards = append(shards, int(binary.LittleEndian.Uint16(b)))
+	}
+	r.srv.ReportFullShards(from, shards)
+	return nil
+}
+
+// Reporter exchanges memory status with the node's peers.
+type Reporter struct {
+	srv   *session.Server
+	env   *saga.Env
+	peers *peer.Network
+	age   topologyAge
+
+	mu         sync.Mutex
+	full       bool // the last status sent, together with fullShards
+	fullShards []int
+}
+
+// NewReporter returns a Reporter. It must be called before peer connections are opened.
+func NewReporter(srv *session.Server, peers *peer.Network) *Reporter {
+	r := &Reporter{srv: srv, env: srv.Env, peers: peers}
+	peers.Listen(topicMemory, r.handleReport)
+	return r
+}
+
+// Observe must be called on every tick of a cluster member, so that ReplicaHeadroom can tell whether the topology has
+// settled. Calls must not overlap.
+func (r *Reporter) Observe(now time.Time) { r.age.observe(r.env.Topology.Load(), now) }
+
+// Broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also repeats
+// an unchanged report that the node or a shard is full.
+func (r *Reporter) Broadcast(periodic bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m, d := r.env.Memory, r.env.Topology.Load()
+	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
+	changed := full != r.full || !slices.Equal(shards, r.fullShards)
+	if changed || periodic { // The periodic call also expires the reports of failed nodes.
+		r.srv.ReportFullShards(d.Self, shards)
+	}
+	repeated := periodic && (full || shards != nil)
+	if !changed && !repeated {
+		return
+	}
+	r.full, r.fullShards = full, shards
+	content := []byte{0}
+	if full {
+		content[0] = 1
+	}
+	for _, shard := range shards {
+		content = binary.LittleEndian.AppendUint16(content, uint16(shard))
+	}
+	for i := range d.Members {
+		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != topology.Down {
+			r.peers.Send(n, topicMemory, content)
+		}
+	}
+}
+
+// findFullShards returns the shards of this node that had reached data.Capacity at their last tick.
+func (r *Reporter) findFullShards() (shards []int) {
+	for i, h := range r.env.Shards {
+		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 {
+			shards = append(shards, i)
+		}
+	}
+	return shards
+}
+
+// canEvict reports whether the node can free memory by evicting keys.
+func (r *Reporter) canEvict() bool {
+	return !r.env.Memory.NothingToEvict() && r.env.Config.Load().Policy != keyspace.NoEviction
+}
+
+// ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
+// its own keys to make space, because a cache is always full and would otherwise never be re-replicated. It only does
+// so once the topology has settled, because until then the shortage may be temporary.
+func (r *Reporter) ReplicaHeadroom() int64 {
+	switch m := r.env.Memory; {
+	case m.Limit() == 0:
+		return math.MaxInt64
+	case r.canEvict() && r.age.settled.Load():
+		return m.Limit() - m.Replicas.Load()
+	default:
+		return m.Limit() - m.Used()
+	}
+}
+
+const (
+	// settleTime is how long the topology must go without shard moves or node state changes to count as settled.
+	settleTime = 10 * time.Second
+	// settleTimeWithNodeDown replaces settleTime while a node is not up, because that node's memory may become
+	// available again.
+	settleTimeWithNodeDown = 10 * time.Minute
+)
+
+// topologyAge tracks how long the topology has been unchanged. Only settled may be used concurrently.
+type topologyAge struct {
+	layout    uint64
+	up, total int // node counts
+	changedAt time.Time
+	settled   atomic.Bool
+}
+
+// observe is called on every tick with the current topology.
+func (a *topologyAge) observe(d *topology.Topology, now time.Time) {
+	up := 0
+	for i := range d.Members {
+		if d.Members[i].State == topology.Up {
+			up++
+		}
+	}
+	moving := slices.ContainsFunc(d.Assignments, func(s topology.Assignment) bool { return s.MoveTarget != 0 })
+	if layout := d.LayoutVersion(); moving || layout != a.layout || up != a.up || len(d.Members) != a.total {
+		a.layout, a.up, a.total, a.changedAt = layout, up, len(d.Members), now
+	}
+	wait := settleTime
+	if up < len(d.Members) {
+		wait = settleTimeWithNodeDown
+	}
+	a.settled.Store(now.Sub(a.changedAt) >= wait)
+}

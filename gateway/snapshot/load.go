@@ -1,0 +1,134 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/functions"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Load reads the RDB file into one keyspace per entry of epochs, and reports whether a file was loaded. epochs is nil
+// if other nodes turn out to hold the shards; anything loaded earlier is then discarded.
+func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string)) (loaded bool, err error) {
+	switch {
+	case epochs == nil && sv.content != nil:
+		sv.content.Close()
+		sv.content, sv.functions, sv.ancestors = nil, nil, nil
+		return false, nil
+	case epochs == nil || sv.content != nil || sv.file == nil || !sv.o.Storage.Empty():
+		return sv.content != nil, nil
+	case !sv.o.Load:
+		if sv.file.Exists() {
+			sv.o.Notices.Printf(`%s was not loaded, because the node was started with --save "".`, sv.file.Path())
+		}
+		return false, nil
+	case !sv.o.Storage.Durable():
+		if err := lifecycle.CheckNoLog(sv.o.Dir); err != nil {
+			return false, err
+		}
+	}
+	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
+		log := sv.srv.Config.Value(setting)
+		if _, err := os.Stat(filepath.Join(sv.o.Dir, log)); !errors.Is(err, fs.ErrNotExist) {
+			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
+				"Nothing was changed. Start in another directory or with another --dir, "+
+				"then load it with `troupe import %s`",
+				sv.o.Dir, log, sv.o.Name, suggest.Quote(filepath.Join(sv.o.Dir, log)))
+		}
+	}
+	began := time.Now()
+	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.srv.Engine.Load(), func(read, of int64) {
+		sv.loadProgress.Store(&session.LoadProgress{Began: began, Read: read, Total: of})
+		progress(fmt.Sprintf("loading %s, %d%%", sv.o.Name, 100*read/max(of, 1)))
+	})
+	if err == nil {
+		sv.ancestors = sv.content.Lineage
+		if modules := sv.content.SkippedModules; len(modules) > 0 {
+			cmp.Or(sv.o.Logger, slog.Default()).Warn("skipped auxiliary module data in the snapshot file",
+				"modules", modules)
+		}
+		err = sv.readFunctions()
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil && ctx.Err() == nil:
+		return false, errCannotLoad(sv.file.Path(), err)
+	case err != nil || !sv.o.Storage.Durable():
+		return err == nil, err
+	}
+	return true, sv.o.Storage.ImportShards(sv.TakeKeyspaces(), epochs)
+}
+
+// errCannotLoad returns the startup error for an unusable RDB file, including the operator's options.
+func errCannotLoad(path string, cause error) error {
+	return fmt.Errorf(`cannot load %s (%s). The file was not changed. `+
+		`Start in another directory, or with --save "" to disable loading and saving it`,
+		path, strings.TrimPrefix(cause.Error(), "rdb: "))
+}
+
+// TakeKeyspaces returns the loaded keyspaces, one per shard, and passes their ownership to the caller. It returns nil
+// if nothing was loaded.
+func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
+	if sv.content == nil {
+		return nil
+	}
+	data := sv.content.Shards
+	sv.o.Notices.Printf("Loaded %s from %s.",
+		notice.Count(int64(sv.content.Keys), "key"), filepath.Base(sv.file.Path()))
+	sv.loadedKeys, sv.expiredKeys, sv.content = sv.content.Keys, sv.content.Expired, nil
+	return data
+}
+
+// readFunctions validates the function libraries in the loaded RDB file. It runs before any of the file's keys are
+// stored.
+func (sv *Saver) readFunctions() (err error) {
+	sv.functions, err = sv.env.Scripts.ReadLibraries(sv.content.Libraries)
+	if err == nil && sv.o.Clustered && !functions.Fit(sv.functions) {
+		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
+	}
+	if err != nil {
+		sv.content.Close()
+		sv.content = nil
+	}
+	return err
+}
+
+// PublishFunctions installs the libraries from the loaded RDB file, if any, for the whole cluster. If the node has an
+// on-disk log and the catalog already holds libraries, those are newer and are kept. store is nil if the node is not in
+// a cluster.
+func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) error {
+	scripts := sv.env.Scripts
+	if sv.functions == nil {
+		return nil
+	}
+	if store != nil {
+		store.Refresh()
+	}
+	switch prev := scripts.Functions(); {
+	case prev.Len()+sv.functions.Len() == 0, prev.Version > 0 && sv.o.Storage.Durable():
+	case store == nil:
+		scripts.SetFunctions(prev.Version+1, sv.functions)
+	default:
+		swapped, err := store.SwapFunctions(ctx, prev, sv.functions)
+		if !swapped {
+			return fmt.Errorf("store the function libraries from %s: %w",
+				sv.Path(), cmp.Or[error](err, catalog.StaleEpoch))
+		}
+	}
+	return nil
+}

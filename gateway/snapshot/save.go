@@ -1,0 +1,272 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// saveJob is a save in progress.
+type saveJob struct {
+	began  time.Time
+	cancel context.CancelCauseFunc
+	done   chan struct{}
+}
+
+// Begin implements session.Saver.
+func (sv *Saver) Begin(done func(error)) bool {
+	sv.saveMu.Lock()
+	defer sv.saveMu.Unlock()
+	if sv.running != nil {
+		return false
+	}
+	ctx, cancel := context.WithCancelCause(sv.ctx)
+	s := &saveJob{began: time.Now(), cancel: cancel, done: make(chan struct{})}
+	sv.running = s
+	sv.keysWritten.Store(0)
+	sv.wg.Go(func() {
+		saved, err := sv.save(ctx)
+		sv.finishSave(ctx, s, saved, err)
+		cancel(nil)
+		done(err)
+	})
+	return true
+}
+
+// finishSave records the result of a save and publishes it to the other nodes.
+func (sv *Saver) finishSave(ctx context.Context, s *saveJob, saved config.SaveRecord, err error) {
+	last, reason := sv.settings.Load().Last, ""
+	if last.Failed = err != nil; err == nil {
+		last = saved
+	} else {
+		reason = err.Error()
+	}
+	switch {
+	case ctx.Err() != nil: // the save was cancelled
+	case errors.As(err, new(UnavailableError)): // unavailable shards must not block writes to the other shards
+	default:
+		sv.publish(ctx, config.LastSave, last.String())
+	}
+	sv.saveMu.Lock()
+	defer sv.saveMu.Unlock()
+	if err != nil && ctx.Err() == nil && reason != sv.lastError {
+		sv.o.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
+	}
+	if sv.running, sv.lastAttempt, sv.lastError = nil, time.Now(), reason; err == nil {
+		sv.lastDuration = time.Since(s.began)
+		sv.saveCount++
+	}
+	close(s.done)
+}
+
+// SaveAndWait starts a new save and waits for it to finish.
+func (sv *Saver) SaveAndWait(ctx context.Context) error {
+	defer context.AfterFunc(ctx, sv.stopSaving)()
+	ended := make(chan error, 1)
+	// The running save may miss recent changes, so wait for it and retry.
+	for !sv.Begin(func(err error) { ended <- err }) {
+		running := sv.runningSave()
+		if running == nil {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-running.done:
+		}
+	}
+	return <-ended
+}
+
+// runningSave returns the save in progress, or nil.
+func (sv *Saver) runningSave() *saveJob {
+	sv.saveMu.Lock()
+	defer sv.saveMu.Unlock()
+	return sv.running
+}
+
+var errSuperseded = errors.New("the save was interrupted by FLUSHALL or a shutdown")
+
+// stopSaving cancels the running save, if any, and waits for it to finish.
+func (sv *Saver) stopSaving() {
+	if s := sv.runningSave(); s != nil {
+		s.cancel(errSuperseded)
+		<-s.done
+	}
+}
+
+// save takes a snapshot of the cluster and writes it to the file.
+func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) {
+	if n := sv.unavailableShards(); n > 0 {
+		return saved, UnavailableError{Cause: fmt.Errorf("%s unavailable", notice.CountIs(int64(n), "shard"))}
+	}
+	snap, err := sv.o.Snapshots.Take(ctx)
+	if err != nil {
+		return saved, err
+	}
+	defer snap.Close()
+	saved = config.SaveRecord{
+		At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: sv.sequence(snap),
+	}
+	pace := dump.Throttle{CommandCount: sv.o.CommandCount}
+	_, err = sv.write(ctx, snap, saved.Sequence, true, func(keys int) {
+		sv.keysWritten.Store(int64(keys))
+		pace.Pause()
+	})
+	return saved, err
+}
+
+// sequence returns the sequence number that orders snap among the cluster's snapshots.
+func (sv *Saver) sequence(snap *Snapshot) int64 {
+	return max(snap.Time.UnixMilli(), sv.settings.Load().Last.Sequence+1)
+}
+
+// write saves a snapshot, and returns the number of keys written. A snapshot that does not cover the whole cluster
+// supersedes no other one, so it never replaces a file with data.
+func (sv *Saver) write(
+	ctx context.Context, snap *Snapshot, sequence int64, complete bool, progress func(keys int),
+) (keys int, err error) {
+	if sv.file == nil {
+		return 0, errNoDirectory
+	}
+	sv.writeMu.Lock()
+	defer sv.writeMu.Unlock()
+	current := sv.lineage()
+	if !complete {
+		current = dump.Lineage{{Run: runName(sv.runID, sequence)}}
+	}
+	recorded := slices.Clone(current)
+	recorded[len(recorded)-1].Sequence = sequence
+	before := sv.file.Path()
+	preserved, err := sv.file.Write(ctx, current, func(out io.Writer) (err error) {
+		keys, err = snap.WriteRDB(ctx, out, WriteOptions{Lineage: recorded, Progress: progress})
+		return err
+	})
+	if path := sv.file.Path(); preserved != "" && path != before {
+		sv.o.Notices.Printf("%s was not overwritten, because it holds data that this cluster does not have. "+
+			"The keys are in %s.",
+			preserved, filepath.Base(path))
+	}
+	return keys, err
+}
+
+// Path returns the path of the RDB file, or "" if none is configured.
+func (sv *Saver) Path() string {
+	if sv.file == nil {
+		return ""
+	}
+	return sv.file.Path()
+}
+
+// Status implements session.Saver.
+func (sv *Saver) Status() session.SaveStatus {
+	last := sv.settings.Load().Last
+	st := session.SaveStatus{
+		Changes: last.Changes, Failed: last.Failed, Loaded: sv.loadedKeys, Expired: sv.expiredKeys,
+		Done: sv.keysWritten.Load(),
+		Log:  sv.o.Storage.Status(),
+	}
+	if files := sv.unloaded.Load(); files != nil && len(*files) > 0 {
+		st.Unloaded = &stats.SnapshotFile{Path: (*files)[0].Path, Modified: (*files)[0].Modified.UnixMilli()}
+	}
+	if r := sv.loadProgress.Load(); r != nil {
+		st.Loading = *r
+	}
+	if last.At != 0 {
+		st.Last = time.Unix(last.At, 0)
+	}
+	sv.saveMu.Lock()
+	defer sv.saveMu.Unlock()
+	if st.Took, st.Count = sv.lastDuration, sv.saveCount; sv.running != nil {
+		st.Began = sv.running.began
+	}
+	return st
+}
+
+// Rewrite implements session.Saver.
+func (sv *Saver) Rewrite() bool {
+	return sv.o.Storage.StartCheckpoint(sv.env.Shards, sv.o.CommandCount)
+}
+
+// saveRetryDelay is how long save points are suspended after a failed save.
+const saveRetryDelay = 5 * time.Second
+
+// Tick is called about once a second. It checks the files and the save points in the background, because both checks
+// can block.
+func (sv *Saver) Tick(now time.Time) {
+	if sv.file == nil || !sv.ticking.CompareAndSwap(false, true) {
+		return
+	}
+	sv.wg.Go(func() {
+		defer sv.ticking.Store(false)
+		if sv.CheckFiles(); sv.saveDue(now) {
+			sv.Begin(func(error) {})
+		}
+	})
+}
+
+// saveDue reports whether a save point requires this node to save. The lowest-numbered node that is up is responsible
+// for save points.
+func (sv *Saver) saveDue(now time.Time) bool {
+	set, d := sv.settings.Load(), sv.env.Topology.Load()
+	lower := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < d.Self }
+	if sv.srv.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(d.Members, lower) {
+		return false
+	}
+	sv.saveMu.Lock()
+	blocked := sv.running != nil || sv.lastError != "" && now.Sub(sv.lastAttempt) < saveRetryDelay
+	sv.saveMu.Unlock()
+	since := sv.srv.Started
+	if set.Last.At != 0 {
+		since = time.Unix(set.Last.At, 0)
+	}
+	needed := uint64(math.MaxUint64)
+	for _, p := range set.Points {
+		if now.Sub(since) > time.Duration(p.Seconds)*time.Second {
+			needed = min(needed, uint64(max(p.Changes, 1)))
+		}
+	}
+	if blocked || needed == math.MaxUint64 {
+		return false
+	}
+	changes := sv.localChanges() + sv.peerChanges() + sv.env.Scripts.Functions().Version
+	return changesSince(changes, set.Last.Changes) >= needed
+}
+
+// changesSince returns the number of changes since a save, given the change counter now and at the time of the save.
+// The counter starts over when shards are loaded from disk.
+func changesSince(now, saved uint64) uint64 {
+	if now < saved {
+		return now
+	}
+	return now - saved
+}
+
+// publishTimeout is how long publish waits for the catalog.
+const publishTimeout = 5 * time.Second
+
+// publish stores save-related settings, given as name-value pairs, in the catalog and on this node.
+func (sv *Saver) publish(ctx context.Context, pairs ...string) {
+	if m := sv.cluster; m != nil {
+		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+		defer cancel()
+		if err := m.SetSettings(ctx, pairs...); err != nil {
+			sv.o.Logger.Warn("cannot publish save status to the cluster", "file", sv.Path(), "error", err)
+		}
+	}
+	if err := sv.srv.Config.Adopt(pairs); err != nil { // other nodes apply them from the catalog
+		sv.o.Logger.Error("cannot apply save status", "error", err)
+	}
+}

@@ -1,0 +1,77 @@
+package snapshot
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+// Only the node that bootstraps a cluster loads its snapshot file, but the newest file may be on any node. The cluster
+// therefore records the lineage of its data in the catalog, and every node compares its own files with that. A file
+// that the data does not descend from is reported and never overwritten.
+
+// lineageSetting returns the name and value of the setting that starts a new run from the data that this node loaded.
+// losses is the result of sumOfLosses at that time.
+func (sv *Saver) lineageSetting(losses int64) []string {
+	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", sv.runID, losses, sv.ancestors)}
+}
+
+// BootstrapSettings returns, as name-value pairs, the settings that a cluster needs if this node bootstraps it.
+func (sv *Saver) BootstrapSettings() []string { return sv.lineageSetting(0) }
+
+// sumOfLosses returns a number that changes whenever a shard loses its data.
+func sumOfLosses(d *topology.Topology) (sum int64) {
+	for i := range d.Assignments {
+		sum += d.Assignments[i].LostAt
+	}
+	return sum
+}
+
+// runName derives the name of a run from a random seed and a number that distinguishes it from other runs with that
+// seed.
+func runName(seed string, n int64) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", seed, n))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// lineage returns the lineage of the cluster's current data, which supersedes all snapshots of the current run. When a
+// shard loses its data, a new run without ancestors begins, because earlier snapshots may be the only copy of that
+// data.
+func (sv *Saver) lineage() dump.Lineage {
+	seed, rest, _ := strings.Cut(sv.settings.Load().Lineage, "/")
+	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
+	losses := sumOfLosses(sv.env.Topology.Load())
+	if lossesAtStart != strconv.FormatInt(losses, 10) {
+		ancestors = ""
+	}
+	return dump.ParseLineage(ancestors).Extend(dump.Origin{Run: runName(seed, losses), Sequence: math.MaxInt64})
+}
+
+// CheckFiles looks for snapshot files with data that the cluster has not loaded, and logs each one once. Calls must not
+// overlap.
+func (sv *Saver) CheckFiles() {
+	if sv.file == nil || !sv.o.Load || sv.settings.Load().Lineage == "" {
+		return
+	}
+	files := sv.file.Unloaded(sv.lineage())
+	before := sv.unloaded.Swap(&files)
+	for _, f := range files {
+		if before != nil && slices.ContainsFunc(*before, func(old dump.Stored) bool { return old.Path == f.Path }) {
+			continue
+		}
+		sv.o.Logger.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
+			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
+			"action", fmt.Sprintf(
+				"if you need its data, load it with `troupe import %s`; then move it out of the directory",
+				suggest.Quote(f.Path)))
+	}
+}

@@ -1,0 +1,134 @@
+package snapshot
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// topicSave is the peer topic for save-related requests. Each request is a single byte, one of the constants below.
+const topicSave peer.Topic = 'S'
+
+const (
+	// requestChanges asks for the sum of the change counters of a node's shards. The response is a little-endian
+	// uint64.
+	requestChanges = iota
+	// requestSaveAfterFlush notifies a node that FLUSHALL has run. The node responds once its file no longer holds the
+	// deleted keys.
+	requestSaveAfterFlush
+)
+
+var errSaveRequest = errors.New("malformed save request")
+
+// handleRequest handles a topicSave request from another node. It runs on an event loop.
+func (sv *Saver) handleRequest(_ topology.MemberNumber, request []byte, respond func([]byte)) error {
+	if respond == nil || len(request) != 1 {
+		return errSaveRequest
+	}
+	switch request[0] {
+	case requestChanges:
+		respond(binary.LittleEndian.AppendUint64(nil, sv.localChanges()))
+	case requestSaveAfterFlush:
+		sv.wg.Go(func() {
+			if sv.HasSavePoints() && (sv.runningSave() != nil || sv.file.Exists()) {
+				sv.saveAfterFlush()
+			}
+			respond([]byte{requestSaveAfterFlush})
+		})
+	default:
+		return errSaveRequest
+	}
+	return nil
+}
+
+// unavailableShards returns the number of shards that no node serves, as far as this node knows.
+func (sv *Saver) unavailableShards() (n int) {
+	d := sv.env.Topology.Load()
+	for _, a := range d.Assignments {
+		m := d.Member(a.Primary)
+		if m == nil || m.State == topology.Down || a.Primary != d.Self && sv.o.Peers.Suspected(a.Primary) {
+			n++
+		}
+	}
+	return n
+}
+
+// queryPeers sends a request to all peers that are not suspected to be down, and returns their responses. The response
+// is nil for a peer that did not respond in time.
+func (sv *Saver) queryPeers(request byte) [][]byte {
+	others := slices.DeleteFunc(sv.srv.Peers(), sv.o.Peers.Suspected)
+	responses := make([][]byte, len(others))
+	var wg sync.WaitGroup
+	for i, n := range others {
+		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.o.Peers, n, topicSave, []byte{request}) })
+	}
+	wg.Wait()
+	return responses
+}
+
+// OnFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
+// so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
+// start after a crash, so every node that has a file replaces it.
+func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
+		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
+	}
+	if !sv.HasSavePoints() && len(sv.srv.Peers()) == 0 {
+		return nil
+	}
+	return func(done func()) {
+		sv.wg.Go(func() {
+			defer done()
+			var own sync.WaitGroup
+			if sv.HasSavePoints() {
+				own.Go(sv.saveAfterFlush)
+			}
+			responses := sv.queryPeers(requestSaveAfterFlush)
+			unconfirmed := slices.ContainsFunc(responses, func(a []byte) bool { return a == nil })
+			if unconfirmed && sv.HasSavePoints() && sv.ctx.Err() == nil {
+				sv.o.Logger.Warn(
+					"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys")
+			}
+			own.Wait()
+		})
+	}
+}
+
+// saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. A failure
+// is logged and reported like that of any other save.
+func (sv *Saver) saveAfterFlush() {
+	begun := sv.flushSaves.Load()
+	sv.flushMu.Lock()
+	defer sv.flushMu.Unlock()
+	// Otherwise another save started and finished while this call waited.
+	if sv.flushSaves.CompareAndSwap(begun, begun+1) {
+		sv.stopSaving()
+		_ = sv.SaveAndWait(sv.ctx)
+	}
+}
+
+// peerChanges returns the sum of the change counters of the peers that respond.
+func (sv *Saver) peerChanges() (sum uint64) {
+	for _, response := range sv.queryPeers(requestChanges) {
+		if len(response) == 8 {
+			sum += binary.LittleEndian.Uint64(response)
+		}
+	}
+	return sum
+}
+
+// localChanges returns the sum of the change counters of this node's shards, as of their last tick.
+func (sv *Saver) localChanges() (n uint64) {
+	for _, h := range sv.env.Shards {
+		if h.RemotePrimary() == 0 {
+			n += h.Stats().ChangeCount.Load()
+		}
+	}
+	return n
+}

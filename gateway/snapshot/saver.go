@@ -1,0 +1,198 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Saver loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
+// points, and on shutdown. It implements session.Saver.
+type Saver struct {
+	saveMu       sync.Mutex
+	running      *saveJob      // nil if no save is in progress
+	lastAttempt  time.Time     // when the last save ended
+	lastError    string        // "" if the last save succeeded
+	lastDuration time.Duration // duration of the last successful save
+	saveCount    int
+	keysWritten  atomic.Int64 // keys written so far by the running save
+
+	ticking atomic.Bool // a background check started by Tick is running
+
+	flushMu    sync.Mutex    // held during a save after FLUSHALL
+	flushSaves atomic.Uint64 // number of saves started after FLUSHALL
+
+	o       SaverOptions
+	srv     *session.Server
+	env     *saga.Env
+	cluster *cluster.Cluster // set by Start; nil if the node is not in a cluster
+
+	ctx    context.Context // cancelled when the node stops
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // goroutines that Stop waits for
+
+	writeMu sync.Mutex // held while the file is being written
+	file    *dump.File // nil if no file is configured
+	// content holds the loaded file until its keys are handed to the shards of a newly bootstrapped cluster.
+	content                 *dump.Content
+	functions               *script.Functions                    // function libraries in the loaded file
+	loadedKeys, expiredKeys int                                  // key counts of the loaded file
+	loadProgress            atomic.Pointer[session.LoadProgress] // nil until loading starts
+	// runID identifies the run that begins if this node bootstraps the cluster or loads the file. ancestors is the
+	// lineage of the loaded file.
+	runID     string
+	ancestors dump.Lineage
+	// unloaded holds the files with data that the cluster has not loaded, as of the last CheckFiles.
+	unloaded atomic.Pointer[[]dump.Stored]
+	// settings holds the current save settings.
+	settings atomic.Pointer[config.Persistence]
+}
+
+// SaverOptions holds the configuration and the dependencies of a Saver.
+type SaverOptions struct {
+	// Dir and Name locate the file. If Dir is "", there is no file and every save fails.
+	Dir, Name string
+	// Load makes the node load the file if it bootstraps a cluster.
+	Load bool
+	// Clustered is true if the node is going to join a cluster.
+	Clustered bool
+
+	Snapshots *Service
+	Peers     *peer.Network
+	Storage   *lifecycle.Storage
+	// CommandCount returns the number of commands served. A save slows down while it rises.
+	CommandCount func() uint64
+	Notices      notice.Printer
+	Logger       *slog.Logger
+}
+
+// NewSaver returns a Saver. It must be called before peer connections are opened.
+func NewSaver(srv *session.Server, o SaverOptions) *Saver {
+	sv := &Saver{o: o, srv: srv, env: srv.Env, runID: strconv.FormatUint(rand.Uint64(), 16)}
+	sv.ctx, sv.cancel = context.WithCancel(context.Background())
+	if o.Dir != "" {
+		sv.file = dump.NewFile(o.Dir, o.Name)
+	}
+	o.Peers.Listen(topicSave, sv.handleRequest)
+	return sv
+}
+
+// ApplySettings applies new save settings.
+func (sv *Saver) ApplySettings(p *config.Persistence) { sv.settings.Store(p) }
+
+// Cancel interrupts background work without waiting for it; see Stop.
+func (sv *Saver) Cancel() { sv.cancel() }
+
+// Start runs before the node serves clients. c is the cluster that the node has joined, or nil. If the node loaded its
+// file, Start tells the cluster that a new run has begun and that there are no unsaved changes.
+func (sv *Saver) Start(ctx context.Context, c *cluster.Cluster) {
+	sv.cluster = c
+	if sv.file == nil {
+		return
+	}
+	if err := sv.file.RemoveAbandoned(); err != nil {
+		sv.o.Logger.Warn("cannot remove the temporary file of an interrupted save", "error", err)
+	}
+	if sv.ancestors == nil && sv.cluster != nil {
+		return
+	}
+	losses := int64(0)
+	if sv.cluster != nil {
+		losses = sumOfLosses(sv.cluster.Topology())
+	}
+	last := config.SaveRecord{Changes: sv.env.Scripts.Functions().Version}
+	sv.publish(ctx, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
+}
+
+// Stop cancels background work and waits for it to finish. Call it only once no more peer requests can arrive.
+func (sv *Saver) Stop() {
+	sv.cancel()
+	sv.wg.Wait()
+	sv.writeMu.Lock() // wait for a cancelled write to remove its temporary file
+	defer sv.writeMu.Unlock()
+}
+
+// sealTimeout is how long a node that is shutting down waits for running transactions and scripts.
+const sealTimeout = 10 * time.Second
+
+// HasSavePoints reports whether a file and save points are configured. If so, the cluster's last node saves on
+// shutdown.
+func (sv *Saver) HasSavePoints() bool {
+	return sv.file != nil && len(sv.settings.Load().Points) > 0
+}
+
+var errNoDirectory = errors.New("no directory is configured for the snapshot file")
+
+// SealAndSave saves the keys when the cluster's last node shuts down. It seals the shards first, so clients cannot
+// make changes that the file would miss, and unseals them if the save fails. If some shards were lost with other nodes,
+// the previous complete file is preserved as well.
+func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
+	var shards []*shard.Handle
+	for _, h := range sv.env.Shards {
+		if h.RemotePrimary() == 0 {
+			shards = append(shards, h)
+		}
+	}
+	defer func() {
+		if err != nil {
+			shard.Unseal(shards)
+		}
+	}()
+	if err := shard.Seal(ctx, sealTimeout, shards); err != nil {
+		return err
+	}
+	sv.stopSaving() // Its snapshot is older, and no later save can snapshot the sealed shards.
+	complete := len(shards) == len(sv.env.Shards)
+	if !complete && shardsEmpty(shards) {
+		return nil // another node shut down at the same time and saved all keys
+	}
+	snap := sv.o.Snapshots.Sealed(shards)
+	keys, err := sv.write(ctx, snap, sv.sequence(snap), complete, sv.progressReporter())
+	if err == nil {
+		sv.o.Notices.Printf("Saved %s to %s.", notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()))
+	}
+	return err
+}
+
+// shardsEmpty reports whether the shards contain no keys.
+func shardsEmpty(shards []*shard.Handle) bool {
+	keys := 0
+	for _, h := range shards {
+		h.Call(func(e *engine.Engine) {
+			for db := range keyspace.Databases {
+				keys += e.KS.Len(db)
+			}
+		})
+	}
+	return keys == 0
+}
+
+// progressReporter returns a callback that reports the progress of a save to the operator at most once per second.
+func (sv *Saver) progressReporter() func(keys int) {
+	lastReport, total := time.Now(), lifecycle.KeyCount(sv.env.Shards)
+	return func(keys int) {
+		if time.Since(lastReport) >= time.Second {
+			lastReport = time.Now()
+			sv.o.Notices.Printf("Saving %s: %d%% done.", notice.Count(total, "key"), 100*int64(keys)/max(total, 1))
+		}
+	}
+}

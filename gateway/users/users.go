@@ -1,0 +1,91 @@
+// Package users loads the ACL users that a node is started with, and reconciles them with those of its cluster.
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/commands/aclcmd"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+// Config holds the ACL users that a node starts with. At most one of its fields may be set.
+type Config struct {
+	File  string   // path of the aclfile
+	Lines []string // each line is a name followed by rules, as in the "user" directive
+}
+
+func (c *Config) isSet() bool { return c.File != "" || len(c.Lines) > 0 }
+
+// load replaces the users in d with the configured ones.
+func (c *Config) load(d *acl.Draft) error {
+	if c.File == "" {
+		return d.Load("--user", "user "+strings.Join(c.Lines, "\nuser "))
+	}
+	if len(c.Lines) > 0 {
+		return errors.New("--user and --aclfile cannot be combined: define all users in the file")
+	}
+	text, err := os.ReadFile(c.File)
+	if err != nil {
+		return fmt.Errorf("--aclfile %s: %w; an empty file is enough to get started", c.File, errors.Unwrap(err))
+	}
+	return d.Load(c.File, string(text))
+}
+
+// Apply activates the configured users on a node that has not joined a cluster yet.
+func (c *Config) Apply(srv *session.Server) error {
+	if !c.isSet() {
+		return nil
+	}
+	return aclcmd.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
+		if err := c.load(d); err != nil {
+			return err
+		}
+		aclcmd.LogSkippedRules(d)
+		return nil
+	})
+}
+
+// BootstrapSettings returns the settings that seed a new cluster with this node's users.
+func BootstrapSettings(srv *session.Server) []string {
+	if users := srv.Limits.Load().Users; users.Epoch > 0 {
+		return config.UserSettings(users.Stored)
+	}
+	return nil
+}
+
+// storeTimeout is how long a starting node waits for the catalog to store its users.
+const storeTimeout = 30 * time.Second
+
+// Reconcile decides which users apply once the node is a member. The node's own users win if the cluster has no users
+// or no other members. Otherwise the cluster's users are kept, because an outdated file on one machine must not bring
+// back a deleted user. members is the size of the cluster.
+func (c *Config) Reconcile(srv *session.Server, members int, log *slog.Logger) error {
+	if !c.isSet() {
+		return nil
+	}
+	clusterUsers, own := aclcmd.DraftUsers(srv)
+	if err := c.load(own); err != nil || own.File() == clusterUsers.File() {
+		return err
+	}
+	if clusterUsers.Epoch > 0 && members > 1 {
+		log.Warn("configured ACL users differ from the cluster's and were ignored; " +
+			"use ACL LIST to view the cluster's users, ACL SAVE to write them to the aclfile, " +
+			"or ACL LOAD to replace them")
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
+	defer cancel()
+	if err := aclcmd.ChangeUsers(ctx, srv, c.load); err != nil {
+		return fmt.Errorf("store the users from --user or --aclfile in the cluster: %w", err)
+	}
+	log.Warn("replaced the cluster's ACL users with this node's configured users")
+	return nil
+}

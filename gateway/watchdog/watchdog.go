@@ -1,0 +1,137 @@
+// Package watchdog detects event loops and shards that make no progress.
+package watchdog
+
+import (
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+const (
+	// probeInterval is how often the watchdog probes each event loop and shard. The setting stall-timeout, which is in
+	// seconds, counts these intervals.
+	probeInterval = time.Second
+	// stallWarningIntervals is the number of intervals after which a blocked node reports itself as not ready.
+	stallWarningIntervals = 5
+)
+
+// Watchdog probes the event loops and shards of a node. It posts a function to each of them and waits for it
+// to run, so it adds no cost to commands. It counts its own ticks instead of reading a clock, because time during which
+// the whole process was paused or not scheduled says nothing about an individual loop.
+type Watchdog struct {
+	srv                  *session.Server
+	clients, replication Loops
+	log                  *slog.Logger
+	stop                 chan struct{}
+
+	probes map[string]*probe // keyed by the name of the loop or shard
+	worst  string            // name of the probe that has waited longest, as of this tick
+	waited int               // number of intervals that the worst probe has waited
+}
+
+// probe tracks the one outstanding function of a loop or shard.
+type probe struct {
+	pending atomic.Bool
+	waited  int
+}
+
+// Loops lists a group of event loops. It is called before each round of probes.
+type Loops func() []eventloop.PostFunc
+
+// Start starts watching the shards of srv and the given event loops. replication may be nil. The watchdog has its own
+// goroutine, because an actor that runs the messages of shards can be blocked together with them.
+func Start(srv *session.Server, clients, replication Loops, log *slog.Logger) *Watchdog {
+	w := &Watchdog{
+		srv: srv, clients: clients, replication: replication, log: log,
+		stop: make(chan struct{}), probes: map[string]*probe{},
+	}
+	go w.run()
+	return w
+}
+
+// Stop stops the watchdog. It does not wait, because a probe may be running on a blocked shard.
+func (w *Watchdog) Stop() { close(w.stop) }
+
+func (w *Watchdog) run() {
+	ticker := time.NewTicker(probeInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			w.probeAll()
+			w.publish()
+		case <-w.stop:
+			return
+		}
+	}
+}
+
+func (w *Watchdog) probeAll() {
+	w.worst, w.waited = "", 0
+	for i, post := range w.clients() {
+		w.probe("event loop "+strconv.Itoa(i), post)
+	}
+	if w.replication != nil {
+		for _, post := range w.replication() {
+			w.probe("the replication event loop", post)
+		}
+	}
+	for i, h := range w.srv.Env.Shards {
+		if h.RemotePrimary() != 0 {
+			continue
+		}
+		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
+			h.Send(shard.Func(func(*engine.Engine) { f() }))
+			return true
+		})
+	}
+}
+
+func (w *Watchdog) probe(name string, post eventloop.PostFunc) {
+	p := w.probes[name]
+	if p == nil {
+		p = &probe{}
+		w.probes[name] = p
+	}
+	if p.pending.Swap(true) {
+		if p.waited++; p.waited > w.waited {
+			w.worst, w.waited = name, p.waited
+		}
+		return
+	}
+	p.waited = 0
+	if done := func() { p.pending.Store(false) }; !post(done) {
+		done()
+	}
+}
+
+// publish exposes the result of this tick to /ready, the heartbeats and the log.
+func (w *Watchdog) publish() {
+	srv := w.srv
+	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // Config validation only accepts integers.
+	var stall cluster.Stall
+	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
+		description := fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited)
+		stall = cluster.Stall{Description: description, TimedOut: timedOut}
+	}
+	before := srv.Stall()
+	srv.SetStall(stall)
+	switch log := w.log; {
+	case log == nil:
+	case stall.TimedOut && !before.TimedOut:
+		log.Error("node stalled beyond stall-timeout; failing over if possible",
+			"blocked", w.worst, "seconds", w.waited)
+	case stall.Description != "" && before.Description == "":
+		log.Warn("node is stalled and not ready", "blocked", w.worst, "seconds", w.waited)
+	case stall.Description == "" && before.Description != "":
+		log.Warn("node is making progress again")
+	}
+}
