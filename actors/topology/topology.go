@@ -86,8 +86,7 @@ type Member struct {
 
 // Endpoints holds a member's client-facing addresses other than Host and ClientPort.
 type Endpoints struct {
-	// SlotsPort is where clients find a node of a Redis Cluster; 0: it has no
-	// such port, and is one at ClientPort.
+	// ClusterModePort is the port for cluster-mode clients. If it is 0, they use ClientPort.
 	ClusterModePort int
 	// ConsolePort is the port of the member's console, or 0 if it has none.
 	ConsolePort int

@@ -73,6 +73,10 @@ type node struct {
 // waiting.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if testing.Short() {
+		fmt.Println("skipping: the tests in this package start real processes and do not run under -short")
+		return
+	}
 	const minParallel = 3
 	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue && runtime.GOMAXPROCS(0) < minParallel {
 		_ = parallel.Value.Set(strconv.Itoa(minParallel))

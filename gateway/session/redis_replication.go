@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Replication with Redis servers: they may be replicas of the cluster (gateway/redisync/downstream), and the cluster
-// may follow one as its master (gateway/redisync/upstream).
+// This file defines replication with Redis servers. Downstream servers replicate from the cluster (package downstream),
+// and the cluster can import from an upstream server (package upstream).
 
 // ConnRole is the role of a connection in replication.
 type ConnRole uint8

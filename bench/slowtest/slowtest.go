@@ -1,0 +1,13 @@
+// Package slowtest marks the tests that `go test -short` leaves out, so that a short run finishes in about a minute.
+package slowtest
+
+import "testing"
+
+// Skip skips the test under -short. A test should call it first if it takes about a second or more, or if it starts a
+// cluster and waits for timeouts.
+func Skip(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("this test is slow and does not run under -short")
+	}
+}
