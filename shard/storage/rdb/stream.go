@@ -347,7 +347,7 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 		}
 	}
 	if kind >= typeStream5 && r.length() > 0 {
-		r.fail("a stream with entries that XNACK has released, which %w", ErrUnsupported)
+		r.fail("a stream with entries released by XNACK, which %w", ErrUnsupported)
 	}
 	if len(pending) > 0 {
 		r.fail("pending entry belongs to no consumer")
