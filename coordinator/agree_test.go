@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -25,6 +26,7 @@ import (
 
 // TestModesAgree runs every line inline on one node and through a coordinator on another.
 func TestModesAgree(t *testing.T) {
+	slowtest.Skip(t)
 	a, b := newRig(t, 5), newRig(t, 5)
 	agree(t, a, b, func(c *saga.Call) string {
 		for !a.runner.Inline(c) { // A shard may still be finishing a message.
@@ -37,6 +39,7 @@ func TestModesAgree(t *testing.T) {
 // TestModesAgreeWhenBusy runs the lines in whichever mode is possible while another client keeps locking the mailboxes
 // and read-locking the keys.
 func TestModesAgreeWhenBusy(t *testing.T) {
+	slowtest.Skip(t)
 	a, b := newRig(t, 5), newRig(t, 5)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	other := *b // a separate connection

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -63,6 +64,7 @@ func (r *rig) runBatched(g *Batcher, calls ...*saga.Call) (replies []string) {
 
 // A batched call has the same results as one that an actor runs.
 func TestBatchedMatchesActor(t *testing.T) {
+	slowtest.Skip(t)
 	a, b := newRig(t, 5), newRig(t, 5)
 	g, batched := b.sagas.NewBatcher(), 0
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
@@ -207,6 +209,7 @@ func TestLongBatchedCallsEscalate(t *testing.T) {
 
 // A batch of identical calls gives the same replies and the same final state as sequential calls.
 func TestRepeatedMatchesSequential(t *testing.T) {
+	slowtest.Skip(t)
 	for _, line := range []string{
 		"RPOPLPUSH l other", "LMOVE l other LEFT RIGHT", "LMOVE l nosuch RIGHT RIGHT", "RPOPLPUSH nosuch l", "RPOPLPUSH l a", "RPOPLPUSH a l",
 		"RPOPLPUSH nosuch a", "LMOVE l other LEFT UP", "LMOVE long l LEFT LEFT", "SINTER s1 s2", "SUNION s1 l", "ZUNION 1 nosuch",

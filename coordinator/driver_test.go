@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -52,6 +53,7 @@ func (r *rig) drain(posted chan func()) {
 
 // A saga that an event loop drives has the same results as one that an actor runs.
 func TestDrivenMatchesActor(t *testing.T) {
+	slowtest.Skip(t)
 	a, b := newRig(t, 5), newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	agree(t, a, b, a.submit, func(c *saga.Call) string {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -111,6 +112,7 @@ var shapes = []shape{
 // process must have allocated about maxmemory. Deleting the keys must allow writes again immediately and return the
 // accounting to its baseline.
 func TestAccountingMatchesAllocations(t *testing.T) {
+	slowtest.Skip(t)
 	for _, s := range shapes {
 		for range *accountingRounds {
 			size := s.minSize + rand.IntN(s.maxSize-s.minSize+1)

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -124,6 +125,7 @@ func (n *limitedNode) evicted() (sum int) {
 // TestMaxMemoryIsEnforced verifies that the limit holds for any writes, and that only keys allowed by the policy are
 // evicted.
 func TestMaxMemoryIsEnforced(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
 		const limit, largest = 64 << 10, 4 << 10
 		policy := rapid.SampledFrom([]keyspace.Policy{

@@ -5,11 +5,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestExportAllocatesLittle verifies that a move allocates about as much as it sends. Garbage collection delays clients
 // more than the move itself does.
 func TestExportAllocatesLittle(t *testing.T) {
+	slowtest.Skip(t)
 	m := newMover(t, 1)
 	value := strings.Repeat("v", 64)
 	for i := range 20000 {

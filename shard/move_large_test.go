@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -28,6 +29,7 @@ func (m *mover) boundedChunk(size int) bool {
 // TestMoveOfChangingLargeValue verifies that a large value is sent in bounded chunks while it changes, and that little
 // remains to be sent after the seal.
 func TestMoveOfChangingLargeValue(t *testing.T) {
+	slowtest.Skip(t)
 	const many = 200_000
 	big := 50_000
 	at := func(i int) string { return fmt.Sprint("element ", i%(2*big)) }
@@ -135,6 +137,7 @@ func (m *mover) checkTargetEqualsSource() {
 // TestMoveOfHotLargeValue verifies that a large value that is constantly rewritten does not keep the export from making
 // progress, and is complete after the seal.
 func TestMoveOfHotLargeValue(t *testing.T) {
+	slowtest.Skip(t)
 	long := strings.Repeat("l", 400_000)
 	toggle := strings.NewReplacer("lll", "mmm", "mmm", "lll")
 	for name, c := range map[string]struct{ fill, change []string }{
@@ -263,6 +266,7 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 
 // TestMoveAndMoveBack verifies that the source frees its data after a move and can then receive the shard again.
 func TestMoveAndMoveBack(t *testing.T) {
+	slowtest.Skip(t)
 	m := newMover(t, 3)
 	for range 300 {
 		m.change()
@@ -292,6 +296,7 @@ func TestMoveAndMoveBack(t *testing.T) {
 
 // TestAbortedMove verifies that an aborted move leaves the source unchanged and nothing on the target.
 func TestAbortedMove(t *testing.T) {
+	slowtest.Skip(t)
 	m := newMover(t, 4)
 	for range 100 {
 		m.change()
@@ -326,6 +331,7 @@ func TestAbortedMove(t *testing.T) {
 
 // TestMoveOfLargeValues is like TestMoveOfEverything, but for a single large value in small chunks.
 func TestMoveOfLargeValues(t *testing.T) {
+	slowtest.Skip(t)
 	element := func(m *mover) string {
 		if m.rand.Intn(50) == 0 {
 			return strings.Repeat(m.pick("E", "F"), 70_000)

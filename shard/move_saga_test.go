@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -65,6 +66,7 @@ func (m *mover) drain() {
 // TestSnapshotExcludesUncommittedChanges verifies that the changes of running sagas are not copied, because the copy
 // would not be told if they were rolled back.
 func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
+	slowtest.Skip(t)
 	running := 0
 	for seed := range uint64(30) {
 		m := newMover(t, seed)
@@ -98,6 +100,7 @@ func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 // TestLogContinuesFromSnapshot verifies that once a scan has nothing left to send, the log records that follow apply to
 // its copy.
 func TestLogContinuesFromSnapshot(t *testing.T) {
+	slowtest.Skip(t)
 	running := 0
 	for seed := range uint64(20) {
 		log := changelog.New()

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -61,6 +62,7 @@ func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.P
 // TestRestoredBranch verifies that a shard on which a prepared saga was restored ends up as if its process had never
 // died, whether the saga commits or aborts, and even though time passes in between.
 func TestRestoredBranch(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(10) {
 		m := newMover(t, seed)
 		if seed%3 == 0 {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // badPackets is the number of invalid packets to send. For a longer run, use: go test -run TestBadInput
@@ -105,6 +107,7 @@ func (p *tap) seen() (packets, streams [][]byte) {
 // TestBadInput sends random bytes, and truncated, corrupted and replayed real traffic, over UDP and TCP. Nothing may
 // panic, the member list must not change, and the invalid input must be counted but rarely logged.
 func TestBadInput(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	output := &logs{}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // discovery is the result of a node's call to Discover. A bootstrapping node also sets its cluster ID, as a real node
@@ -107,6 +109,7 @@ func TestDiscoveryPorts(t *testing.T) {
 // TestDiscoveryIgnoresForeignListeners fills the lower ports with a silent listener, a non-Troupe server, a node of
 // another cluster, a node with a different secret and an isolated node.
 func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base)))
@@ -164,6 +167,7 @@ func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 // TestDiscoverySkipsMembersOtherPorts puts the nodes' control ports in the discovery range. Probing them would block
 // for Timing.DiscoveryTimeout.
 func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	with := func(name string, actors int) *Membership {
@@ -193,6 +197,7 @@ func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 // TestBootstrapNodeDies verifies that a waiting node bootstraps the cluster itself when the node that precedes it
 // fails.
 func TestBootstrapNodeDies(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	low, high := start(t, config(t, base, "low")), start(t, config(t, base, "high"))

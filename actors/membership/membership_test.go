@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 const testTimeout = 20 * time.Second // generous limit for events that take a second or two
@@ -136,6 +137,7 @@ func (l *logs) String() string {
 func (l *logs) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 func TestMembersFailAndLeave(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	var mu sync.Mutex
@@ -205,6 +207,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 // TestRejoin verifies that a restarted node is readmitted immediately, at its old address or a new one, whether it was
 // still considered alive, had been marked failed or had left.
 func TestRejoin(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	a, b := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
@@ -239,6 +242,7 @@ func TestRejoin(t *testing.T) {
 // TestRejoinAfterReap verifies that the address in the catalog reconnects a member that serf has forgotten and that
 // knows no other nodes.
 func TestRejoinAfterReap(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	c := config(t, base, "a")
@@ -260,6 +264,7 @@ func TestRejoinAfterReap(t *testing.T) {
 // TestFailedAddressIsRetried verifies that the address of a failed member is retried for as long as serf remembers it,
 // even without SetKnownAddrs.
 func TestFailedAddressIsRetried(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	a := start(t, config(t, base, "a"))
@@ -276,6 +281,7 @@ func TestFailedAddressIsRetried(t *testing.T) {
 // TestNameConflict verifies that the second node with a name is not listed and logs the conflict, while the first stays
 // listed. Neither is stopped.
 func TestNameConflict(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	a, first := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
@@ -297,6 +303,7 @@ func TestNameConflict(t *testing.T) {
 }
 
 func TestJoinErrors(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	base := freeBase(t)
 	a := start(t, config(t, base, "a"))

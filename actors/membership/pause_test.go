@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestMain lets the test binary also run as a child node.
@@ -34,6 +36,7 @@ func TestMain(m *testing.M) {
 // TestPause verifies that a process paused for less than half a second is not marked failed, and that one paused for
 // longer is marked failed and then readmitted when it resumes.
 func TestPause(t *testing.T) {
+	slowtest.Skip(t)
 	base := freeBase(t)
 	var fails atomic.Int64
 	c := config(t, base, "a")

@@ -20,6 +20,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 const (
@@ -487,6 +488,7 @@ func TestPeerDoesNotRead(t *testing.T) {
 
 // TestConnectionIsCut closes connections during requests. Every request must return, and later ones must succeed.
 func TestConnectionIsCut(t *testing.T) {
+	slowtest.Skip(t)
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	p := newProxy(t, b.Addr())
 	for range 20 {
@@ -574,6 +576,7 @@ func TestStartRejectsBadConfig(t *testing.T) {
 
 // TestStopLeaksNoGoroutines verifies that no goroutine survives Stop, whatever is in progress.
 func TestStopLeaksNoGoroutines(t *testing.T) {
+	slowtest.Skip(t)
 	before := runtime.NumGoroutine()
 	func() {
 		a, b := start(t, "a", nil), start(t, "b", nil)

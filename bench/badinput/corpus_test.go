@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -36,6 +37,7 @@ import (
 // Replies are read only by the steps that say so. An ARG of the form @N*TEXT is TEXT repeated N times.
 
 func TestCorpus(t *testing.T) {
+	slowtest.Skip(t)
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no corpus files: ", err)

@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/session"
@@ -226,6 +227,7 @@ func (s *peerTarget) checkCluster(t *testing.T) {
 
 // TestPeerPortAttacks attacks the port used for peer connections.
 func TestPeerPortAttacks(t *testing.T) {
+	slowtest.Skip(t)
 	s := startPeerTarget(t)
 	t.Run("bad handshakes", s.testBadHandshakes)
 	t.Run("wrong epochs", s.testWrongEpochs)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -98,6 +99,7 @@ func newRequester(t *testing.T, s *target.Server) func(args ...string) client.Va
 // TestACLModel applies the same random rules to Troupe and to a live redis-server, and compares the results of ACL
 // DRYRUN for random commands.
 func TestACLModel(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	redis, troupe := newRequester(t, target.StartRedis(t)), newRequester(t, target.Start(t, target.Options{}))
 	m := &aclModel{arity: arities(redis("COMMAND").Elems, map[string]int{})}

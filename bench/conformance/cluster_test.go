@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -52,6 +53,7 @@ func startRedisCluster(t *testing.T) string {
 }
 
 func TestTargetEqualsClusterGolden(t *testing.T) {
+	slowtest.Skip(t)
 	if *rewrite {
 		t.Skip("recording")
 	}
@@ -63,6 +65,7 @@ func TestTargetEqualsClusterGolden(t *testing.T) {
 }
 
 func TestClusterGoldenEqualsLiveRedis(t *testing.T) {
+	slowtest.Skip(t)
 	addr := startRedisCluster(t)
 	if !*rewrite {
 		Run(t, NewPool(addr), clusterFiles(t))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the golden files from redis-server instead of comparing")
@@ -81,6 +82,7 @@ func loadCases(t *testing.T) []*File {
 }
 
 func TestTargetEqualsGolden(t *testing.T) {
+	slowtest.Skip(t)
 	if *rewrite {
 		t.Skip("recording")
 	}
@@ -122,6 +124,7 @@ func TestTargetWithSlicedExecution(t *testing.T) {
 }
 
 func TestGoldenEqualsLiveRedis(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
 			files := c.files(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var (
@@ -80,6 +81,7 @@ var luaRegressions = []string{
 //
 //	go test ./bench/conformance -run LuaDifferential -lua.seed 0 -lua.cases 1000000 -timeout 1h
 func TestLuaDifferential(t *testing.T) {
+	slowtest.Skip(t)
 	if *rewrite {
 		t.Skip("recording")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -98,6 +99,7 @@ func (s server) contents() (all []string) {
 // TestRDBFilesInteroperate checks that Troupe and redis-server load each other's RDB files, and that redis-check-rdb
 // accepts Troupe's.
 func TestRDBFilesInteroperate(t *testing.T) {
+	slowtest.Skip(t)
 	troupeDir, redisDir := t.TempDir(), t.TempDir()
 	debug := []string{"--enable-debug-command", "yes", "--save", "3600 1"}
 	redis := dialServer(t, target.StartRedis(t, append(debug, "--dir", redisDir)...))

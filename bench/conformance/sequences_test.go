@@ -6,11 +6,13 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestRandomSequences checks that a node's replies and final keys match those of redis-server for random commands. See
 // package sequences.
 func TestRandomSequences(t *testing.T) {
+	slowtest.Skip(t)
 	if *rewrite {
 		t.Skip("recording")
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -28,6 +29,7 @@ const (
 )
 
 func TestHitRatio(t *testing.T) {
+	slowtest.Skip(t)
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
 		t.Run(policy, func(t *testing.T) {
 			// Both servers evict by random sampling, so a single short run can be worse by chance.

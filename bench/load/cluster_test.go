@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // liveCluster starts a Redis Cluster to act as the target.
@@ -39,6 +40,7 @@ func tinyCluster(c *target.Started) Config {
 
 // Every workload runs with slot-aware clients and hash tags against a Redis Cluster target and both kinds of peer.
 func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
+	slowtest.Skip(t)
 	c := liveCluster(t)
 	cfg := tinyCluster(c)
 	cfg.Addrs = cfg.Addrs[:1] // the other nodes are discovered
@@ -83,6 +85,7 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 
 // With a standalone target and a Redis Cluster peer, only the peer gets hash tags.
 func TestClusterPeerWithStandaloneTarget(t *testing.T) {
+	slowtest.Skip(t)
 	server := liveTarget(t)
 	cfg := tiny(server.Addr)
 	cfg.Workloads, cfg.Pipelines, cfg.Rounds = []string{"SET", "MGET", "EXEC"}, []int{2}, 1
@@ -109,6 +112,7 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 
 // When Redis Cluster rejects the load, the error names the flag that fixes it.
 func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
+	slowtest.Skip(t)
 	c := liveCluster(t)
 	for want, change := range map[string]func(*Config){
 		"this server requires --slot-aware": func(c *Config) { c.Workloads = []string{"SET"} },
@@ -131,6 +135,7 @@ func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 }
 
 func TestWatchCluster(t *testing.T) {
+	slowtest.Skip(t)
 	c := liveCluster(t)
 	cfg := tinyCluster(c)
 	cfg.SlotAware, cfg.HashTags = true, true

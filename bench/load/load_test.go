@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // liveTarget starts a redis-server to act as the target.
@@ -86,6 +87,7 @@ func checkSide(t *testing.T, name string, s *report.Side, rounds int) {
 }
 
 func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
+	slowtest.Skip(t)
 	server := liveTarget(t)
 	dir := t.TempDir()
 	c := tiny(server.Addr)
@@ -217,6 +219,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 
 // A run deletes its keys with either driver.
 func TestRunDeletesItsKeys(t *testing.T) {
+	slowtest.Skip(t)
 	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
 	for _, driver := range []string{DriverBuiltin, DriverRedisBenchmark} {

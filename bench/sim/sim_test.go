@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var (
@@ -143,6 +145,7 @@ func run(t *testing.T, o Options) Stats {
 }
 
 func TestSeeds(t *testing.T) {
+	slowtest.Skip(t)
 	for _, k := range worldKinds {
 		t.Run(k.name, func(t *testing.T) {
 			var all Stats

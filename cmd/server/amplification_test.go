@@ -2,10 +2,12 @@ package server_test
 
 import (
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/stream"
 )
@@ -146,10 +148,12 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 	}
 }
 
-// skipLargeRequests skips a test in short mode, which is used with the race detector. The race detector slows large
+// skipLargeRequests skips a test of very large requests under -short and under the race detector, which slows these
 // requests down so much that nodes consider each other failed.
 func skipLargeRequests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("large requests run only without -short")
+	t.Helper()
+	slowtest.Skip(t)
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("large requests are too slow under the race detector")
 	}
 }

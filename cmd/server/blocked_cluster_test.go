@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // A client blocked on keys of several nodes is served from the key that becomes ready, even if the other keys have been
@@ -78,6 +80,7 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 // Consumers of one group block on all nodes, for streams spread across all nodes. Each entry must be delivered exactly
 // once, and all consumers must get an error when the group is destroyed.
 func TestBlockedConsumersOnAllNodes(t *testing.T) {
+	slowtest.Skip(t)
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	const entries, consumers = 300, 6

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -68,6 +69,7 @@ func commitDelay(d time.Duration) func(*server.Config) {
 // TestOutputGate verifies that output that depends on a change is held until the change is committed, and that other
 // output is not.
 func TestOutputGate(t *testing.T) {
+	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 2, 2, portable, commitDelay(0))
 		for _, c := range []struct {
@@ -155,6 +157,7 @@ func observeGated(t *testing.T, nodes []*server.Node, at *server.Node, change, p
 // TestUncommittedLogAppliesBackpressure verifies that writing clients are not read while too much of the log is
 // uncommitted, and that they resume afterwards.
 func TestUncommittedLogAppliesBackpressure(t *testing.T) {
+	slowtest.Skip(t)
 	const values, limit = 160, 64 << 20
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 1, 1, portable, commitDelay(0))
@@ -188,6 +191,7 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 // TestReplayingLogReproducesShards verifies that applying only the log records yields exact copies of the shards,
 // however the commands were routed.
 func TestReplayingLogReproducesShards(t *testing.T) {
+	slowtest.Skip(t)
 	const shards = 6
 	nodes, clients := startStaticCluster(t, 2, shards, false, commitDelay(time.Millisecond))
 	logs := make([]struct {

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestConsoleAddressesAreInTheCatalog verifies that a node knows the console ports of the others without polling them.
 func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
+	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 2)
 	ports, err := freeport.Find(len(configs))
 	if err != nil {

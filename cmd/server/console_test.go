@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -141,6 +142,7 @@ func TestConsoleAccessControl(t *testing.T) {
 // TestHotKeys verifies that the most frequently used key is detected automatically, at any position in a pipeline, and
 // so is a key whose commands are slow.
 func TestHotKeys(t *testing.T) {
+	slowtest.Skip(t)
 	g, base := startWithConsole(t, "")
 	c := dialRaw(t, g)
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // Knowing the password must not be enough to forge a token, because forged tokens do not count as failed logins.
 func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	start := func(secretText string) (base string) {
 		secret, err := nodeauth.Parse(secretText)

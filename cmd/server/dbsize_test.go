@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestPipelinedDBSize verifies that DBSIZE counts the earlier writes in its pipeline and none of the later ones, on
 // whichever nodes the keys are.
 func TestPipelinedDBSize(t *testing.T) {
+	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
 		_, clients := startStaticCluster(t, 3, 16, portable)
 		pipe, ctx := clients[1].Pipeline(), t.Context()
@@ -39,6 +42,7 @@ func TestPipelinedDBSize(t *testing.T) {
 // TestDBSizeIsAtomic verifies that DBSIZE is always even while keys on different nodes are created and deleted in
 // pairs.
 func TestDBSizeIsAtomic(t *testing.T) {
+	slowtest.Skip(t)
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var writers sync.WaitGroup
@@ -68,6 +72,7 @@ func TestDBSizeIsAtomic(t *testing.T) {
 
 // TestConcurrentScans verifies that concurrent scans on three nodes each find all keys.
 func TestConcurrentScans(t *testing.T) {
+	slowtest.Skip(t)
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 300 {

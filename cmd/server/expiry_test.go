@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestTickUsesItsWholeBudget verifies that a single tick removes all expired keys and frees all deleted values if its
@@ -26,6 +28,7 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 // TestReplicasFreeMemoryAfterFlush verifies that replicas release their memory after FLUSHALL, even if no further
 // writes arrive.
 func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
+	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 2)
 	for i := range configs {
 		configs[i].Cluster.ReplicationFactor = 2

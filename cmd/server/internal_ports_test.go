@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // infoNumber returns a numeric field of INFO cluster.
@@ -32,6 +34,7 @@ func infoNumber(t testing.TB, c *redis.Client, field string) int {
 
 // Invalid input on the internal ports is counted in INFO, separately for each port.
 func TestInvalidInputOnInternalPortsIsCounted(t *testing.T) {
+	slowtest.Skip(t)
 	_, clients := startCluster(t, 2)
 	c := clients[0]
 	st := status(t, c)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -48,6 +49,7 @@ func wantError(t *testing.T, c *redis.Client, want reply.Error, args ...any) {
 
 // TestReplyLimit sends requests that amplify stored data, both to the key's primary and to another node.
 func TestReplyLimit(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "proto-max-reply-len", "1mb")
@@ -100,6 +102,7 @@ func TestReplyLimit(t *testing.T) {
 // TestReplyLimitLosesNoData verifies that large values stay readable, and that a write either returns its reply or is
 // rolled back.
 func TestReplyLimitLosesNoData(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "proto-max-reply-len", "1mb")
@@ -135,6 +138,7 @@ func TestReplyLimitLosesNoData(t *testing.T) {
 // TestForwardedPipelineHasBackpressure verifies that the primary stops executing the pipeline of a client that does not
 // read, that other clients are served in the meantime, and that all commands still run once and in order.
 func TestForwardedPipelineHasBackpressure(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const rounds, size = 300, 256 << 10
 	for _, read := range []string{"GET %s", "MGET %[1]s{x} %[1]s{x}missing"} {
@@ -228,6 +232,7 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 }
 
 func TestSentinelEventsCannotBeForged(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	const reserved, forged = "reserved for Sentinel events", "mymaster 127.0.0.1 1 127.0.0.1 2"

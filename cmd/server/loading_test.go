@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestLoading verifies that a node answers LOADING while it waits for peers, and that retrying clients are served once
 // it is ready, whatever they were doing at that moment.
 func TestLoading(t *testing.T) {
+	slowtest.Skip(t)
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
 			configs := bootstrapConfigs(t, 2)
@@ -80,6 +82,7 @@ func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
 // TestConsoleWhileLoading verifies that the console and the metrics respond while the node waits for peers and opens
 // its shards. It is most useful under the race detector.
 func TestConsoleWhileLoading(t *testing.T) {
+	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 2)
 	port := gossipPorts(t, 1)[0]
 	configs[0].Console, configs[0].Logger = server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)

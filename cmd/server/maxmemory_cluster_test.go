@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -24,6 +25,7 @@ func keysOn(nodes []*server.Node, seed int) []string {
 
 // Each node enforces maxmemory for its own keys, no matter which node receives the command.
 func TestMaxMemoryIsPerNode(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const oom = "OOM command not allowed when used memory > 'maxmemory'."
 		k := keysOn(nodes, 0)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -112,6 +113,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 // TestQuorumWarning verifies that the warning suggests recovery for nodes without a --dir, because such a node does not
 // get its vote back by restarting.
 func TestQuorumWarning(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, _ := startCluster(t, 2)
 	if got := nodes[0].QuorumWarning(); !strings.Contains(got, "cluster recover") {
 		t.Error(got)
@@ -121,6 +123,7 @@ func TestQuorumWarning(t *testing.T) {
 // TestClusterMembership verifies that three nodes form one cluster, that each knows the status of all, that settings
 // reach every node, and that a node can leave without losing data.
 func TestClusterMembership(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/shard/engine"
@@ -44,6 +45,7 @@ func countedMemory(t *testing.T, c *redis.Client) int64 {
 // Neither a downstream Redis server that has stopped reading nor a client's queued transaction is data, so neither may
 // cause evictions.
 func TestOverheadEvictsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const keys, size, limit = 1000, 2000, 3 << 20
 	nodes, clients := startStaticCluster(t, 1, 4, false)
@@ -111,6 +113,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 
 // A deleted value that is still being freed must not make the next write fail.
 func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	_, clients := startStaticCluster(t, 1, 4, false)
 	c := clients[0]
@@ -150,6 +153,7 @@ func awaitBalanced(t *testing.T, g *server.Node, nodes int) {
 // Three nodes are at 85% of maxmemory. A fourth joins and then fails. No key may be evicted and no counter may
 // decrease, either in the cluster's INFO or in the per-node stats that /metrics exports.
 func TestMaintenanceEvictsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const keys = 3000
 	configs := bootstrapConfigs(t, 4)
@@ -239,6 +243,7 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 
 // A shard whose arena is full refuses writes of every kind before it changes anything, and keeps serving reads.
 func TestFullShardRefusesWrites(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	env, oom := nodes[0].Coordinator.Env, string(reply.ErrShardFull)

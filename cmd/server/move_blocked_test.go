@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // keyAt returns a key whose primary is the given node.
@@ -60,6 +61,7 @@ func (s *moveRig) expectServed(got chan popped, key, value string) {
 // A client that is blocked on a key whose shard moves is served exactly once from the new primary. The test moves the
 // shard to the client's node, away from it, and between two other nodes, while the client's other key stays in place.
 func TestBlockedWhileMoving(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 3, 6)
 	for from := topology.MemberNumber(1); from <= 3; from++ {
 		for step := topology.MemberNumber(1); step <= 2; step++ {
@@ -132,6 +134,7 @@ func TestBlockedMoveWhileMoving(t *testing.T) {
 
 // A blocking command keeps its original timeout when its shard moves.
 func TestTimeoutWhileMoving(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 2, 2)
 	key := s.keyAt(1, "key")
 	began := time.Now()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/migrate"
 )
 
@@ -43,6 +44,7 @@ func (s *moveRig) expectKeys(n int) {
 // The catalog may abort a move at any time, for example when the target restarts. The shard must then keep serving on
 // its source, with all its data.
 func TestMovesAborted(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 3, 16)
 	n := s.fill(20_000)
 	l := newWorkload(s)
@@ -74,6 +76,7 @@ func TestMovesAborted(t *testing.T) {
 // A move continues after the connections between its source and target break. Commands that were in flight have an
 // unknown outcome, but no others may be lost or run twice.
 func TestMovesOverBrokenConnections(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 3, 16)
 	n := s.fill(50_000)
 	stop := make(chan struct{})
@@ -121,6 +124,7 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 
 // If the catalog does not decide a move in time, no node serves the shard until it does.
 func TestMoveUndecided(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 2, 2)
 	n := s.fill(2000)
 	key := s.keyAt(1, "key")
@@ -157,6 +161,7 @@ func TestMoveUndecided(t *testing.T) {
 // If a shard's primary fails and loses its data in the middle of a move, the shard opens empty on the node that the
 // catalog chooses, and no state of the move remains.
 func TestMoveOfLostShard(t *testing.T) {
+	slowtest.Skip(t)
 	for _, successor := range []topology.MemberNumber{1, 2, 3} {
 		t.Run(fmt.Sprint(successor), func(t *testing.T) {
 			s := newMoveRig(t, 3, 3)
@@ -191,6 +196,7 @@ func TestMoveOfLostShard(t *testing.T) {
 
 // The reported status of a move is accurate.
 func TestMoveStatus(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 2, 1)
 	s.fill(5000)
 	s.mu.Lock()
@@ -220,6 +226,7 @@ func TestMoveStatus(t *testing.T) {
 // If the target is suspected to be down while the shard is sealed, the source aborts the move immediately instead of
 // keeping its clients waiting.
 func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 2, 16)
 	s.fill(1000)
 	s.mu.Lock()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // pop blocks on all queues and records the popped element.
@@ -29,6 +31,7 @@ func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 // No element is lost when a list's last elements are popped while its shard moves. An element that a saga removes and
 // then restores must move too.
 func TestPopsWhileMoving(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 3, 16)
 	l := newWorkload(s)
 	for i, c := range s.clients {
@@ -39,6 +42,7 @@ func TestPopsWhileMoving(t *testing.T) {
 
 // When moves race with clients that block and with pushes, each client is served exactly once and no element is lost.
 func TestBlockedRaces(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 3, 6)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup

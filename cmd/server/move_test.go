@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // workload runs clients on all nodes that write as fast as they can, and tracks the expected final state.
@@ -176,6 +177,7 @@ func (l *workload) runWithMoves() {
 // While shards move back and forth and clients on all nodes write, no client sees an error and no write is lost or
 // applied twice.
 func TestMovesUnderLoad(t *testing.T) {
+	slowtest.Skip(t)
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {
 			s := newMoveRig(t, 3, 16)
@@ -188,6 +190,7 @@ func TestMovesUnderLoad(t *testing.T) {
 
 // A move transfers all of a shard's data, including TTLs and large values that span several chunks.
 func TestMoveTransfersAllData(t *testing.T) {
+	slowtest.Skip(t)
 	s := newMoveRig(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]
 	key := "big"

@@ -3,6 +3,8 @@ package server_test
 import (
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterWidePause verifies that CLIENT PAUSE on one node pauses the clients of all nodes until CLIENT UNPAUSE on
@@ -36,6 +38,7 @@ func TestClusterWidePause(t *testing.T) {
 // TestPauseDefersExpiry verifies that data does not change during a pause. An expired key is hidden, but only deleted
 // afterwards.
 func TestPauseDefersExpiry(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	w, key := dialRESP(t, nodes[0]), keysOn(nodes, 0)[1]
 	// Retry if the key expired before the pause began.

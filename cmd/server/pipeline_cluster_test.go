@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestPipelinedListMoves has clients pipeline many LMOVEs between two busy lists on different nodes. Each element must
 // be moved once, in queue order.
 func TestPipelinedListMoves(t *testing.T) {
+	slowtest.Skip(t)
 	const elements, pipeline, perNode = 3000, 16, 2
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -46,6 +47,7 @@ func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 // TestClusterModeKeyspaceIsPerNode verifies that on the cluster-mode port each node reports only its own keys, so that
 // clients that query all nodes see each key once. On the client port each node reports the whole cluster.
 func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	slots := clusterModeClients(t, nodes)
 	ctx := t.Context()
@@ -154,6 +156,7 @@ func TestClusterModeSubscribersArePerNode(t *testing.T) {
 // TestClusterModeEventsArePerNode verifies that a cluster-mode client that subscribes to keyspace events on every node
 // gets each event once. On the client port, one subscription gets all events.
 func TestClusterModeEventsArePerNode(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, plain := startStaticCluster(t, 3, 16, false)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

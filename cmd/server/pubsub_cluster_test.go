@@ -16,6 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/shard/reply"
@@ -222,6 +223,7 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 }
 
 func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		subs, pubs := make([]*respClient, 3), make([]*respClient, 3)
@@ -334,6 +336,7 @@ func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
 }
 
 func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		const publishers, messages = 6, 600
 		c := newPubsubCluster(t, 3, 3, portable)
@@ -408,6 +411,7 @@ func publishBursts(ctx context.Context, t *testing.T, g *server.Node, p, message
 // Every message published on any node after a subscription is confirmed must be delivered. A message published earlier
 // must not arrive before the confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newPubsubCluster(t, 3, 3, portable)
 		stop := make(chan struct{})
@@ -629,6 +633,7 @@ func TestSubscriptionsOfReturningPeer(t *testing.T) {
 // When peer connections break and recover, no message is reordered or duplicated, and all nodes eventually know all
 // subscriptions.
 func TestPubSubOverBrokenConnections(t *testing.T) {
+	slowtest.Skip(t)
 	c := newPubsubCluster(t, 3, 3, false)
 	ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
 	defer cancel()
@@ -709,6 +714,7 @@ func (c *pubsubCluster) setState(at, of int, state topology.State) {
 
 // A member that is marked up but does not respond delays SUBSCRIBE, but not indefinitely.
 func TestSubscribeDoesNotWaitForUnresponsiveNode(t *testing.T) {
+	slowtest.Skip(t)
 	c := newPubsubCluster(t, 2, 2, false)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

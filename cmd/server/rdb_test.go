@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/config"
 )
@@ -66,6 +67,7 @@ func stopGracefully(g *server.Node) {
 // TestKeysSurviveRestart verifies that a standalone node's keys are loaded by the next node in the same directory, even
 // with a different number of shards.
 func TestKeysSurviveRestart(t *testing.T) {
+	slowtest.Skip(t)
 	dir, output := t.TempDir(), &messageLog{}
 	cfg := rdbConfig(dir, output)
 	g, c := startNode(t, cfg)
@@ -96,6 +98,7 @@ func TestKeysSurviveRestart(t *testing.T) {
 // TestForeignFileIsPreserved verifies that a node does not overwrite a file that it has not loaded, and saves to
 // another name instead.
 func TestForeignFileIsPreserved(t *testing.T) {
+	slowtest.Skip(t)
 	for name, appears := range map[string]func(path string){
 		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
 		"changed": func(path string) {
@@ -203,6 +206,7 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 // TestLastNodeSaves verifies that nodes that all shut down at once leave one file with all keys, which the next cluster
 // loads.
 func TestLastNodeSaves(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel() // mostly waiting
 	dir, output := t.TempDir(), &messageLog{}
 	begin := func() (nodes []*server.Node, clients []*redis.Client) {
@@ -260,6 +264,7 @@ func savedKeys(t *testing.T, dir string) map[string]string {
 // TestClusterSave verifies that the node that receives SAVE writes one file with the keys of all nodes while clients
 // are writing, and that each shard is saved at a single point in time.
 func TestClusterSave(t *testing.T) {
+	slowtest.Skip(t)
 	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := joinAll(t, configs)
@@ -336,6 +341,7 @@ func TestClusterSave(t *testing.T) {
 
 // TestSavePoints verifies that a save point triggers a save, and that writes are refused while saves are failing.
 func TestSavePoints(t *testing.T) {
+	slowtest.Skip(t)
 	dir := filepath.Join(t.TempDir(), "keys")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -375,6 +381,7 @@ func TestSavePoints(t *testing.T) {
 
 // TestShutdownSave verifies that SHUTDOWN SAVE writes the keys of all nodes and then hands off the node's shards.
 func TestShutdownSave(t *testing.T) {
+	slowtest.Skip(t)
 	configs, dir := bootstrapConfigs(t, 2), t.TempDir()
 	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := joinAll(t, configs)
@@ -396,6 +403,7 @@ func TestShutdownSave(t *testing.T) {
 // TestFileWithLostShardsIsPreserved verifies that a cluster that has lost shards does not overwrite the file that holds
 // them, and saves the remaining keys to another file.
 func TestFileWithLostShardsIsPreserved(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel() // mostly waiting
 	configs, dir, output := bootstrapConfigs(t, 2), t.TempDir(), &messageLog{}
 	for i := range configs {

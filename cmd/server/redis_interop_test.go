@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // randomValues returns commands that create a random value of each type.
@@ -68,6 +69,7 @@ func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 // TestDumpPayloadsAreCompatible verifies that Troupe and redis-server can restore each other's DUMP payloads, with the
 // same values and encodings.
 func TestDumpPayloadsAreCompatible(t *testing.T) {
+	slowtest.Skip(t)
 	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
 	restore := func(from *redis.Client, key string, to *redis.Client, as string) {
@@ -108,6 +110,7 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 
 // TestMigrate moves keys to a redis-server and back, and verifies their values and TTLs.
 func TestMigrate(t *testing.T) {
+	slowtest.Skip(t)
 	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
 	all := randomValues(rand.New(rand.NewPCG(7, 7)))

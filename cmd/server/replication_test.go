@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard/engine"
@@ -73,6 +74,7 @@ func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 
 // TestReplicasCountTowardMaxMemory verifies that a node's replicas of other nodes count toward its maxmemory.
 func TestReplicasCountTowardMaxMemory(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
 	const keys, size = 4000, 1000
@@ -98,6 +100,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 // TestReplicasNeedMemoryHeadroom verifies that a replica is only created where it fits, and is dropped when it outgrows
 // the available memory. Its primary keeps serving.
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
 	c, d := clients[0], nodes[0].Coordinator.Env.Topology.Load()
@@ -153,6 +156,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 // TestSupersededPrimaryKeepsReplicaIntact covers a paused primary that learns of its failover before the promotion
 // candidate does. The records for closing its shards must not reach the candidate's replica.
 func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, _ := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
 	primary, successor := nodes[0], nodes[1]
@@ -182,6 +186,7 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 
 // TestReplicasMatchPrimaries verifies that each node's replica is identical to its shards after a random workload.
 func TestReplicasMatchPrimaries(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 2)
 	mutateKeys(t, clients[0], 1, 500)
 	setReplicationFactor(t, nodes, 2)

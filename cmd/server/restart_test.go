@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -68,6 +69,7 @@ func mustDo(t *testing.T, c *redis.Client, args ...any) {
 }
 
 func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	older, newer := t.TempDir(), t.TempDir()
 	clients, crash := startInOrder(t, &messageLog{}, older, newer)
@@ -136,6 +138,7 @@ func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 }
 
 func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, server.DumpConfig{Dir: dir, Name: "dump.rdb", NoLog: true}
@@ -153,6 +156,7 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 }
 
 func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	flushes := map[string][][]any{
 		"command":     {{"FLUSHALL"}},
@@ -209,6 +213,7 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 }
 
 func TestShutdownSaveNowSaves(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := t.TempDir()
 	configs := bootstrapConfigs(t, 2)
@@ -225,6 +230,7 @@ func TestShutdownSaveNowSaves(t *testing.T) {
 }
 
 func TestTurningTheLogOffLosesNothing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, rdbConfig(dir, &messageLog{}).Dump
@@ -247,6 +253,7 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 }
 
 func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 1)
 	configs[0].Cluster.Dir = t.TempDir()

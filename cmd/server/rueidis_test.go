@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -14,6 +15,7 @@ import (
 // it (a cross-slot MSET on a node that answers CLUSTER SLOTS). It must choose standalone mode on the client port, and
 // cluster mode on the cluster-mode port.
 func TestRueidis(t *testing.T) {
+	slowtest.Skip(t)
 	for _, count := range []int{1, 3} {
 		nodes, _ := startStaticCluster(t, count, 16, false)
 		for _, g := range nodes {
@@ -66,6 +68,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 // TestRueidisCaches verifies rueidis's client-side cache: a cached key is served locally until it is invalidated by a
 // write on any node.
 func TestRueidisCaches(t *testing.T) {
+	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, g := range nodes {
 			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestScanIsDelegated verifies that a SCAN of another node's keys runs there in a single step. Pipelined SCANs may run
 // concurrently, but not with a write in the same pipeline.
 func TestScanIsDelegated(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for i := range 1000 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
 )
@@ -25,6 +26,7 @@ var counterScripts = []string{
 // TestPipelinedScripts verifies that pipelined scripts run once each and in order with other commands, whether their
 // batches succeed or are split up.
 func TestPipelinedScripts(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const each, depth, rounds = 3, 20, 20
 		shared := keysOn(nodes, 100)
@@ -73,6 +75,7 @@ func TestPipelinedScripts(t *testing.T) {
 // TestScriptsShareASaga verifies that a pipeline of cross-node scripts needs far fewer saga requests than one per
 // script, and that a script's own error is not mistaken for a failure of its batch.
 func TestScriptsShareASaga(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
 	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2], string(saga.ErrDown)); got != string(saga.ErrDown) {
@@ -95,6 +98,7 @@ func TestScriptsShareASaga(t *testing.T) {
 // TestBusyQueueSharesSagas verifies that when many clients move elements between the same two lists, the commands that
 // wait for locks are batched.
 func TestBusyQueueSharesSagas(t *testing.T) {
+	slowtest.Skip(t)
 	const workers, depth, rounds = 50, 16, 10
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)

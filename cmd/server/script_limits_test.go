@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // scriptStat returns a numeric field of INFO.
@@ -22,6 +24,7 @@ func scriptStat(t *testing.T, c *redis.Client, name string) int {
 }
 
 func TestEvalScriptsAreEvicted(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	_, clients := startStaticCluster(t, 1, 4, false)
 	c := clients[0]
@@ -47,6 +50,7 @@ func TestEvalScriptsAreEvicted(t *testing.T) {
 }
 
 func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	_, clients := startCluster(t, 1)
 	c, padding := clients[0], strings.Repeat("x", 40_000)

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestRestartedScriptNotifiesOnce verifies that a script that starts on one node and has to restart across several
 // emits each keyspace event once.
 func TestRestartedScriptNotifiesOnce(t *testing.T) {
+	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for _, c := range clients {
 			expect(t, c, "OK", "CONFIG", "SET", "notify-keyspace-events", "EA")
@@ -39,6 +41,7 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 // TestScriptsInTransactions verifies that commands in a transaction see the effects of an earlier SCRIPT LOAD or SCRIPT
 // FLUSH in it.
 func TestScriptsInTransactions(t *testing.T) {
+	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		w, id := dialRESP(t, nodes[0]), sha("return 7")
 		w.do("SCRIPT FLUSH", "+OK")
@@ -55,6 +58,7 @@ func TestScriptsInTransactions(t *testing.T) {
 // TestBusyIsClusterWide verifies that all nodes reply BUSY while a script runs too long, including to clients that were
 // already waiting.
 func TestBusyIsClusterWide(t *testing.T) {
+	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for _, c := range clients {
 			expect(t, c, "OK", "CONFIG", "SET", "lua-time-limit", 200)

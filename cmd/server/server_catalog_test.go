@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -86,6 +87,7 @@ func (c *sharedCatalog) failWith(err error) {
 }
 
 func TestClusterWideSettings(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
 		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
@@ -161,6 +163,7 @@ func TestScriptsInTheCatalog(t *testing.T) {
 
 // Cluster-wide commands in a transaction run in the order in which they were queued.
 func TestClusterWideCommandsInTransactions(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		useSharedCatalog(t, nodes)
 		ctx := t.Context()
@@ -218,6 +221,7 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 // Cluster-wide commands fail with CLUSTERDOWN if they depend on a node that is up but unresponsive. Nodes that are down
 // are ignored.
 func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	where := nodes[0].Server.Env.Topology
 	follow := func(change func(d *topology.Topology)) {

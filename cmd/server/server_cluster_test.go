@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
@@ -67,6 +68,7 @@ func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Node,
 }
 
 func TestScriptsAreClusterWide(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const loaded, evaluated = "return {KEYS[1], ARGV[1]}", "return redis.call('GET', KEYS[1])"
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
@@ -108,6 +110,7 @@ func TestScriptsAreClusterWide(t *testing.T) {
 
 // A pipeline stays in order while a script is fetched from another node, and a transaction can fetch scripts too.
 func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, _ []*server.Node, clients []*redis.Client) {
 		ctx := t.Context()
 		for round := range 5 {
@@ -137,6 +140,7 @@ func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
 }
 
 func TestScriptKillReachesAllNodes(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	const endless = "while true do end"
 	const notBusy = "NOTBUSY No scripts in execution right now."
@@ -200,6 +204,7 @@ func clientIDByName(t *testing.T, c *redis.Client, name string) (clientID string
 }
 
 func TestClientCommandsAreClusterWide(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		var others []*redis.Client
 		for i, g := range nodes {
@@ -258,6 +263,7 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 }
 
 func TestClusterWideInfo(t *testing.T) {
+	slowtest.Skip(t)
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i := range 90 {
 			expect(t, clients[i%3], "OK", "SET", fmt.Sprint("key", i), "v")
@@ -340,6 +346,7 @@ func TestClusterWideDebug(t *testing.T) {
 }
 
 func TestShutdownStopsOnlyOneNode(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	if err := clients[1].WithTimeout(2*time.Second).Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
 		t.Error("SHUTDOWN returned a reply")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -24,6 +25,7 @@ func busyShard(t *testing.T, g *server.Node) (release func()) {
 
 // TestShutdownHandsOff verifies that SHUTDOWN loses no data and can be aborted.
 func TestShutdownHandsOff(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestLongCommandsDoNotBlockOthers runs a command that stores up to a million elements. Other clients must be able to
 // use other keys in the same shards, and must never see a partial result.
 func TestLongCommandsDoNotBlockOthers(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		nodes, all int
 		add, size  string
@@ -100,6 +102,7 @@ func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int
 // TestCopyInSlices verifies that large values of all types are copied and renamed intact across shards, nodes and
 // databases.
 func TestCopyInSlices(t *testing.T) {
+	slowtest.Skip(t)
 	for nodes := 1; nodes <= 3; nodes += 2 {
 		_, clients := startStaticCluster(t, nodes, 4, false, func(c *server.Config) { c.Test.SliceSize = 50 })
 		c, ctx := clients[0], context.Background()

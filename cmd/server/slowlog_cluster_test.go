@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
 // TestClusterWideSlowlog verifies that any node shows the slow commands and latency events of all nodes, newest first,
 // and can reset them all.
 func TestClusterWideSlowlog(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {

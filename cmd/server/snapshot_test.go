@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -127,6 +128,7 @@ func persistenceField(t *testing.T, c *redis.Client, field string) string {
 }
 
 func TestEverySnapshotIsOnePointInTime(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, "nodes"), func(t *testing.T) {

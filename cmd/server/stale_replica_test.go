@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
@@ -183,6 +184,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 }
 
 func TestEmptiedShardsAreReported(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := startObserved(t, 3, 1)
 	c.fill(1)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // allocated returns the disk space that the files in dir occupy, including space that is reserved beyond their ends.
@@ -30,6 +32,7 @@ func allocated(dir string) (bytes int64) {
 }
 
 func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const reserved, keepSize = 16 << 20, 1
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
@@ -55,6 +58,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 }
 
 func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
@@ -92,6 +96,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 }
 
 func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir

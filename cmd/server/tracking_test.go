@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -37,6 +38,7 @@ func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Node,
 // TestTracking verifies that a client on any node gets one invalidation when a key that it has read changes on any
 // node. For its own writes, the invalidation follows the reply.
 func TestTracking(t *testing.T) {
+	slowtest.Skip(t)
 	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		for i, g := range nodes {
 			w, other := dialRESP3(t, g), clients[(i+1)%len(clients)]
@@ -187,6 +189,7 @@ func (c *cachingClient) outdated(other *redis.Client) string {
 // TestClientCachesConverge verifies that client-side caches on all nodes match the data once writes stop, despite all
 // kinds of writes, shard moves and broken peer connections.
 func TestClientCachesConverge(t *testing.T) {
+	slowtest.Skip(t)
 	const keys = 300
 	s := newMoveRig(t, 3, 16)
 	var caches []*cachingClient
@@ -277,6 +280,7 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 // TestInvalidationOrder verifies that once a write is acknowledged, clients on the same node get its invalidation
 // before any later reply. BCAST clients get one message per transaction, on whichever nodes the keys are.
 func TestInvalidationOrder(t *testing.T) {
+	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	w, wide := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
 	w.do("CLIENT TRACKING ON", "+OK")

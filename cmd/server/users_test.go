@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	resp "github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
@@ -74,6 +75,7 @@ func aclFile(t *testing.T, text string) string {
 }
 
 func TestClusterWideUsers(t *testing.T) {
+	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
 		configs[i].Cluster.Expect = 2
@@ -183,6 +185,7 @@ func startStandalone(t *testing.T, cfg server.Config) *server.Node {
 // TestUsersSurviveRestart verifies that users persist in the on-disk catalog, and that a single node prefers its
 // configured users, as Redis does.
 func TestUsersSurviveRestart(t *testing.T) {
+	slowtest.Skip(t)
 	cfg := bootstrapConfigs(t, 1)[0]
 	cfg.Cluster.Dir = t.TempDir()
 	for _, run := range []struct {
@@ -255,6 +258,7 @@ func TestPasswordGuessingIsLimited(t *testing.T) {
 // TestConsoleUsers verifies that a console user sees only the keys that its ACL allows, including among hot keys and
 // slow commands.
 func TestConsoleUsers(t *testing.T) {
+	slowtest.Skip(t)
 	g, base := startWithConsole(t, "secret")
 	admin := dialAs(t, g, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -21,6 +22,7 @@ func (c *observedCluster) awaitReady(i, want int) (text string) {
 
 // TestBlockedLoopFailsOver blocks one of two event loops on the catalog leader.
 func TestBlockedLoopFailsOver(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := startObserved(t, 3, 2)
 	leader := status(t, c.clients[0]).Leader
@@ -46,6 +48,7 @@ func TestBlockedLoopFailsOver(t *testing.T) {
 
 // TestSingleNodeRecoversFromStall blocks a shard on a node that has no replica to fail over to.
 func TestSingleNodeRecoversFromStall(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := startObserved(t, 1, 1)
 	keys := c.fill(0)

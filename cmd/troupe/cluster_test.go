@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/session"
 )
@@ -255,6 +256,7 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)
 }
 
 func TestClusterCommands(t *testing.T) {
+	slowtest.Skip(t)
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
 	for _, c := range []struct{ words, want, asked string }{
@@ -341,6 +343,7 @@ func TestRecoverCommand(t *testing.T) {
 }
 
 func TestClusterWatch(t *testing.T) {
+	slowtest.Skip(t)
 	port := clusterNode(t, &fakeCluster{st: threeNodes()})
 	ctx, stop := context.WithCancel(context.Background())
 	var out buffer

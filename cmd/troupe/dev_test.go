@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -37,6 +38,7 @@ func consecutivePorts(t *testing.T, count int) int {
 }
 
 func TestDev(t *testing.T) {
+	slowtest.Skip(t)
 	t.Setenv(asProgram, "1")
 	port := consecutivePorts(t, 2)
 	ctx, stop := context.WithCancel(context.Background())

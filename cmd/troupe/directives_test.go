@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func TestRemoteLocationsAreRejected(t *testing.T) {
@@ -34,6 +36,7 @@ func TestIneffectiveOptionsAreReported(t *testing.T) {
 
 // TestBootstrapOptions checks the options that only the first node of a cluster can apply.
 func TestBootstrapOptions(t *testing.T) {
+	slowtest.Skip(t)
 	ports := findPorts(t, 4)
 	const node = "--cluster bootstrap-options --console-port 0 --port %d --gossip-port %d --join 127.0.0.1:%d "
 	first, _ := background(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2], ports[2])

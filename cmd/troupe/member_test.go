@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
@@ -111,6 +112,7 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 
 // A node that is waiting to join a cluster can be shut down.
 func TestJoinCanBeStopped(t *testing.T) {
+	slowtest.Skip(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out buffer

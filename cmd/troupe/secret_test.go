@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway"
 )
 
@@ -31,6 +32,7 @@ func startProcess(t *testing.T, home string, format string, args ...any) (*exec.
 // Another user's node cannot join, either by local discovery or with --join, until it has a copy of the secret file
 // that the error names. The process list does not show the password.
 func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
 	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ", ports[0])

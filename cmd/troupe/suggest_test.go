@@ -22,6 +22,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -94,6 +95,7 @@ func pasteFrom(t *testing.T, line, prefix, want string) {
 // ports, a password and mutual TLS. The test first follows the advice in several situations, and then runs every
 // command that appears in a message anywhere in the source.
 func TestSuggestedCommands(t *testing.T) {
+	slowtest.Skip(t)
 	redistest.Program(t, "redis-cli")
 	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())

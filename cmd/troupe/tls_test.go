@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func findPorts(t *testing.T, n int) []int {
@@ -70,6 +71,7 @@ func expectReply(t *testing.T, r nodeClient, line, want string) {
 
 // TestEncryptedCluster follows the instructions that `troupe cert` prints.
 func TestEncryptedCluster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
 	ports := findPorts(t, 8)

@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
 // top shows a node's load, the commands being called, and the hot key.
 func TestTop(t *testing.T) {
+	slowtest.Skip(t)
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
 	g, err := server.Start(cfg)

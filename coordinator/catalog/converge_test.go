@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // clusterWorld simulates a whole cluster around one catalog. Processes start, crash, return with or without their logs,
@@ -401,6 +402,7 @@ const quietFrom = 60_000
 // TestClusterConverges verifies that after any sequence of faults the shards end up balanced, the number of voters is
 // correct and the controller goes idle.
 func TestClusterConverges(t *testing.T) {
+	slowtest.Skip(t)
 	acts, stored, failedOver, switchedOver := 0, 0, 0, 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func TestLease(t *testing.T) {
@@ -330,6 +331,7 @@ func (w *leaseWorld) tick() {
 // TestDownNodeNeverServes verifies that no node serves while it is marked down, in any order of events, and that all
 // nodes are up once the faults stop.
 func TestDownNodeNeverServes(t *testing.T) {
+	slowtest.Skip(t)
 	downs := 0
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 7))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"pgregory.net/rapid"
 )
@@ -244,6 +245,7 @@ func TestTopology(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
+	slowtest.Skip(t)
 	s, apply := bootstrapped(t, 1, "a")
 	refused := func(want Refusal, e *Entry) {
 		t.Helper()

@@ -11,11 +11,13 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // TestLeaderDies verifies that a new leader is elected, the other nodes keep serving and the old leader is marked down.
 func TestLeaderDies(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -40,6 +42,7 @@ func TestLeaderDies(t *testing.T) {
 // TestHeartbeatsAreBatched verifies that the leader confirms its leadership once for all heartbeats that arrive
 // together.
 func TestHeartbeatsAreBatched(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := newGroup(t).bootstrap()
 	l := &leader{tasks: n.tasks, raft: n.raft, term: n.raft.status().Term, confirmed: make(chan confirmation, 1)}
@@ -67,6 +70,7 @@ func TestReportBeforeRaftStarts(t *testing.T) {
 
 // TestNoQuorum verifies that no lease is renewed without a majority of voters.
 func TestNoQuorum(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -93,6 +97,7 @@ func TestNoQuorum(t *testing.T) {
 // TestPartition verifies that a partitioned node loses its lease and is marked down, and recovers by itself when the
 // partition heals.
 func TestPartition(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 4)
 	g.waitVoters(3)
@@ -117,6 +122,7 @@ func TestPartition(t *testing.T) {
 
 // TestSettingsReachAllNodes verifies that concurrent changes from every node reach all nodes.
 func TestSettingsReachAllNodes(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -161,6 +167,7 @@ func TestSettingsReachAllNodes(t *testing.T) {
 
 // TestReport verifies that any node can return the members' heartbeat reports.
 func TestReport(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)

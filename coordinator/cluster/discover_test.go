@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func TestBootstrapAlone(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	n := g.bootstrap()
@@ -54,6 +56,7 @@ func (g *group) oneCluster(members int) {
 
 // TestExpectThree verifies that three nodes started together form one cluster.
 func TestExpectThree(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.startTogether(g.expecting(3, 3)...)
@@ -64,6 +67,7 @@ func TestExpectThree(t *testing.T) {
 // TestMoreNodesThanExpected verifies that nodes form one cluster even if there are more than expected and they first
 // see different subsets.
 func TestMoreNodesThanExpected(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(5, 3)
@@ -77,6 +81,7 @@ func TestMoreNodesThanExpected(t *testing.T) {
 
 // TestExpectWaits verifies that no node bootstraps until enough are up, and that waiting nodes report their progress.
 func TestExpectWaits(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
@@ -108,6 +113,7 @@ func TestExpectWaits(t *testing.T) {
 
 // TestVotersFollowMembers verifies that the number of voters grows from one to three to five with the cluster.
 func TestVotersFollowMembers(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	g.waitVoters(1)
@@ -129,6 +135,7 @@ func (g *group) joinerAt(i int) Options {
 
 // TestDiscover verifies that nodes on one machine find each other without --join.
 func TestDiscover(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	base := freeSpan()
@@ -144,6 +151,7 @@ func TestDiscover(t *testing.T) {
 
 // TestOtherCluster verifies that a node with a different cluster name or ID is refused with a clear message.
 func TestOtherCluster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.bootstrap()
@@ -174,6 +182,7 @@ func TestOtherCluster(t *testing.T) {
 
 // TestStartCanBeCancelled verifies that Start returns promptly when it is cancelled while waiting for other nodes.
 func TestStartCanBeCancelled(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
@@ -220,6 +229,7 @@ func TestStartCanBeCancelled(t *testing.T) {
 
 // TestStartFails verifies that startup errors tell the operator what to do.
 func TestStartFails(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	n := g.options()
@@ -250,6 +260,7 @@ func TestStartFails(t *testing.T) {
 // TestDuplicateName verifies that a second node with the same name is refused while the first responds, and can replace
 // it afterwards.
 func TestDuplicateName(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	for i, n := range g.nodes {

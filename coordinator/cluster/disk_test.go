@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -69,6 +70,7 @@ func lostShards(d *topology.Topology) (shards []int) {
 // TestFullClusterRestart kills all nodes at once and restarts them one by one. Each must report which nodes it is
 // waiting for, and no data may be lost.
 func TestFullClusterRestart(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
@@ -105,6 +107,7 @@ func TestFullClusterRestart(t *testing.T) {
 // TestSwitchoverToKilledNode kills a node while a shard is being switched over to it. Its next incarnation must recover
 // the shard from the replica on its disk.
 func TestSwitchoverToKilledNode(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	var err error
 	for range 3 {
@@ -137,6 +140,7 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 // TestRemovedNodeMovesDataAside verifies that a node that was removed while it was down moves its data aside, logs the
 // location and rejoins empty.
 func TestRemovedNodeMovesDataAside(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
@@ -159,6 +163,7 @@ func TestRemovedNodeMovesDataAside(t *testing.T) {
 // TestDiskMissing verifies that a node whose directory has lost its shards refuses to start instead of opening them
 // empty.
 func TestDiskMissing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	for _, disk := range []Disk{newFakeDisk(), nil} {
@@ -178,6 +183,7 @@ func TestDiskMissing(t *testing.T) {
 // TestSequentialShutdown stops the nodes one at a time, so that the last one ends up with all shards. On restart, the
 // others must wait for that node instead of bootstrapping a new cluster.
 func TestSequentialShutdown(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
@@ -216,6 +222,7 @@ func TestSequentialShutdown(t *testing.T) {
 
 // TestSimultaneousShutdown verifies that shards that could not be handed off are still there after a restart.
 func TestSimultaneousShutdown(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
@@ -251,6 +258,7 @@ func TestSimultaneousShutdown(t *testing.T) {
 // TestRemovedWhilePartitioned verifies that a running node that was removed during a partition keeps its data and asks
 // to be restarted.
 func TestRemovedWhilePartitioned(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 3)
 	g.waitVoters(3)
@@ -277,6 +285,7 @@ func TestRemovedWhilePartitioned(t *testing.T) {
 // TestLogMissing verifies that a node with data but no catalog log waits for its cluster instead of bootstrapping a new
 // one.
 func TestLogMissing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	old := g.nodes
@@ -320,6 +329,7 @@ func TestLogMissing(t *testing.T) {
 // TestRecoverAtStart stops all nodes and restarts only a minority of the voters. When one of the waiting nodes is told
 // to recover, they must continue with their data.
 func TestRecoverAtStart(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 4)
 	g.waitVoters(3)
@@ -362,6 +372,7 @@ func TestRecoverAtStart(t *testing.T) {
 
 // TestRebuild verifies that a sole node with data but no catalog log can be told to continue with that data.
 func TestRebuild(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	o := g.durable(g.options())
@@ -404,6 +415,7 @@ func TestRebuild(t *testing.T) {
 // TestLeaveKeepsShardsThatDoNotFit verifies that a leaving node keeps the shards that would exceed the other nodes'
 // maxmemory.
 func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	g.autoCommitMoves()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -42,6 +43,7 @@ func (g *group) autoCommitMoves() {
 
 // TestLeave verifies that a leaving node hands off its shards, its vote and the leadership, and is then removed.
 func TestLeave(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -73,6 +75,7 @@ func TestLeave(t *testing.T) {
 }
 
 func TestLastNodeCannotLeave(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	if err := g.bootstrap().Leave(testContext(t), false); !errors.Is(err, catalog.NoEligibleMember) {
@@ -82,6 +85,7 @@ func TestLastNodeCannotLeave(t *testing.T) {
 
 // TestAllLeave verifies that nodes that leave at the same time do not wait for each other.
 func TestAllLeave(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -100,6 +104,7 @@ func TestAllLeave(t *testing.T) {
 
 // TestLeaveWithoutQuorum verifies that Leave gives up when too many nodes have crashed.
 func TestLeaveWithoutQuorum(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -112,6 +117,7 @@ func TestLeaveWithoutQuorum(t *testing.T) {
 
 // TestDrain verifies that a member drained by another node keeps serving its clients, and is removed once it stops.
 func TestDrain(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.autoCommitMoves()
@@ -131,6 +137,7 @@ func TestDrain(t *testing.T) {
 
 // TestRemove verifies that a member can be removed only while it is down.
 func TestRemove(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -161,6 +168,7 @@ func TestRemove(t *testing.T) {
 // TestRemovedNodeRejoins verifies that a node without a disk that was removed during a partition rejoins by itself as a
 // new member.
 func TestRemovedNodeRejoins(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)

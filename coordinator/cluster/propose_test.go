@@ -11,12 +11,14 @@ import (
 
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // TestNonMemberProposesOnlyItsOwnJoin verifies that a non-member with the cluster secret can propose nothing but its
 // own join, whether it contacts the leader or a member that would forward the request.
 func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.bootstrap()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -31,6 +32,7 @@ func ownsAll(n *node, members ...string) bool {
 // TestRecover recovers a five-node cluster from two survivors. The second survivor must follow with its shards, a new
 // node must be able to join, and a lost node that returns must rejoin as a new member.
 func TestRecover(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	o := g.options()
@@ -96,6 +98,7 @@ func TestRecover(t *testing.T) {
 // TestRecoverLearner stops the only voter of a two-node cluster. The learner, which never sees an election, must not
 // wait forever in Leave, and must be able to recover alone.
 func TestRecoverLearner(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	g.waitAll("both nodes", func(n *node) bool { return ownsAll(n, "n1", "n2") })

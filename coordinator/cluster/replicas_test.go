@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -47,6 +48,7 @@ func (g *group) pauseMoves() {
 // TestFailover verifies that a partitioned node fails over to its in-sync replica rather than to a dropped one, learns
 // that it was superseded, and can rejoin as a new incarnation.
 func TestFailover(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -100,6 +102,7 @@ func TestFailover(t *testing.T) {
 // TestFailoverPrecedesRejoin verifies that a restarted member rejoins only after its replica has been promoted, and
 // moves its outdated data aside.
 func TestFailoverPrecedesRejoin(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.bootstrap()
@@ -121,6 +124,7 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 
 // TestIsolatedNodeFailsOver verifies that an isolated node cannot drop its replica, which is promoted instead.
 func TestIsolatedNodeFailsOver(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -147,6 +151,7 @@ func TestIsolatedNodeFailsOver(t *testing.T) {
 // TestRemoveWaitsForStoppingReplica verifies that a node cannot be removed while its only replica is shutting down,
 // which would lose its data.
 func TestRemoveWaitsForStoppingReplica(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)

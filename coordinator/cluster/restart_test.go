@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -41,6 +42,7 @@ func (g *group) reboot(o Options) {
 
 // TestRestartWithDirectory verifies that a node keeps its node ID, its Raft ID and the catalog across a restart.
 func TestRestartWithDirectory(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	o := g.withDir(g.options())
@@ -72,6 +74,7 @@ func TestRestartWithDirectory(t *testing.T) {
 
 // TestRestartAllOnSwappedPorts simulates a power failure after which every node returns on ports that another node had.
 func TestRestartAllOnSwappedPorts(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
@@ -108,6 +111,7 @@ func TestRestartAllOnSwappedPorts(t *testing.T) {
 // TestRestartWithoutDirectory verifies that a node that restarts under the same name is the same member with a new Raft
 // ID, and that the old ID is removed from the group.
 func TestRestartWithoutDirectory(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -134,6 +138,7 @@ func (g *group) awaitReplacement(old, now identity) {
 // TestLostLog verifies that a node whose log is lost gets a new Raft ID, and that a node whose identity is lost does
 // not reuse the log.
 func TestLostLog(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 2)
 	o := g.withDir(g.joiner())
@@ -165,6 +170,7 @@ func TestLostLog(t *testing.T) {
 // TestInterruptedBootstrap verifies that a node that created a Raft group, but stopped before bootstrapping a cluster
 // in it, can join another cluster.
 func TestInterruptedBootstrap(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.bootstrap()
@@ -190,6 +196,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 
 // TestLostData verifies that the catalog records when data was lost and how much, and that every node logs it.
 func TestLostData(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.waitVoters(3)
@@ -220,6 +227,7 @@ func TestLostData(t *testing.T) {
 // TestLostDataAfterFullRestart verifies that the key counts saved in a node's directory are used when all nodes stop at
 // once.
 func TestLostDataAfterFullRestart(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	o := g.withDir(g.options())
@@ -250,6 +258,7 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 // TestNewClusterOnlyWhenAllStateIsLost restarts two of three nodes without state. They must wait for the third, which
 // still knows the cluster, and may bootstrap a new one only after it has lost its state too.
 func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
@@ -287,6 +296,7 @@ func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 // TestRecoverFromOnlyLog restarts all nodes when only one has kept its log, so the old cluster can never elect a
 // leader. That node must suggest a recovery, after which all nodes form one cluster.
 func TestRecoverFromOnlyLog(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)

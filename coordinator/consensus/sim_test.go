@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var (
@@ -225,6 +227,7 @@ func (w *world) run(steps int) stats {
 // TestSeeds simulates a group that grows from one voter to five and keeps replacing members, under message loss,
 // duplication and reordering, partitions, pauses, and crashes that tear the log.
 func TestSeeds(t *testing.T) {
+	slowtest.Skip(t)
 	var all stats
 	for i := range uint64(*seeds) {
 		seed := *first + i

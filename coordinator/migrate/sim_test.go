@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
@@ -445,6 +446,7 @@ func (w *world) check() {
 // pause and crash, proposals are lost and topologies lag. At most one node may serve at any step, and acknowledged
 // writes must survive every move.
 func TestSimulation(t *testing.T) {
+	slowtest.Skip(t)
 	commands := shard.Commands()
 	table, err := command.NewTable(enginetest.Specs(commands))
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -127,6 +128,7 @@ func (f *flood) work(t *testing.T) {
 
 // TestMoveUnderWriteLoad verifies that a move finishes however fast clients write, and blocks them only briefly.
 func TestMoveUnderWriteLoad(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct{ keys, size int }{{10, 4000}, {5000, 4000}, {200, 40_000}, {100_000, 50}} {
 		t.Run(fmt.Sprintf("%d keys of %d bytes", c.keys, c.size), func(t *testing.T) {
 			f := newFlood(t, c.keys, c.size)

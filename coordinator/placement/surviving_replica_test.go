@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestReplicasAreChained verifies that with a replication factor of three, one replica of each member replicates to the
 // other, for any distribution of members across zones. The data could not survive two consecutive failovers otherwise.
 func TestReplicasAreChained(t *testing.T) {
+	slowtest.Skip(t)
 	const zones, most = 5, 5 // up to 5 members in each of 5 zones
 	layouts := 1
 	for range zones {
@@ -77,6 +79,7 @@ func (c *ringSim) hasChain(m *topology.Member) bool {
 // enters the ring, in any order of full syncs. In the end each member must have exactly its selected replicas, even if
 // its in-sync set was full.
 func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := ringSim{topology.Topology{ReplicationFactor: 3 + int(seed%3)}}

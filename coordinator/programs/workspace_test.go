@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -251,6 +252,7 @@ func randomScript(rng *rand.Rand, keys []string) [][]byte {
 // TestWorkspaceMatchesInline verifies that a script produces the same replies, values, expiries and events in a
 // coordinated saga with a workspace as it does inline.
 func TestWorkspaceMatchesInline(t *testing.T) {
+	slowtest.Skip(t)
 	for _, shards := range []int{1, 4} { // some commands take a different path when all keys share a shard
 		t.Run(fmt.Sprint(shards), func(t *testing.T) { compareWorkspaces(t, shards) })
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -219,6 +220,7 @@ func unsignedZero(b []byte) string {
 // TestZsetAgainstRedis runs the same random commands on Troupe and on redis-server and compares the replies byte for
 // byte. It uses both protocol versions, and limits low enough that sorted sets often change encoding.
 func TestZsetAgainstRedis(t *testing.T) {
+	slowtest.Skip(t)
 	o := redistest.Dial(t, redistest.Start(t))
 	for seed := range uint64(12) {
 		proto := 2 + int(seed%2)

@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // TestSlowReplicaStopsReading verifies that a replica that cannot keep up stops reading at maxApplyQueue while the
 // primary keeps running commands, and that it is complete once it catches up.
 func TestSlowReplicaStopsReading(t *testing.T) {
+	slowtest.Skip(t)
 	p := newPair(t, 1)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)

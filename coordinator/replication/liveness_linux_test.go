@@ -7,11 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // A replica whose machine does not acknowledge packets is removed as quickly as one that gossip suspects. A replica
 // that has merely stopped reading is not.
 func TestUnreachableMachine(t *testing.T) {
+	slowtest.Skip(t)
 	p := newPair(t, 0)
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
@@ -237,6 +238,7 @@ func TestInSyncReplicaIsComplete(t *testing.T) {
 // TestBrokenLinks breaks links at random points. Nothing may be committed that an in-sync replica lacks, and the final
 // link must produce a complete replica.
 func TestBrokenLinks(t *testing.T) {
+	slowtest.Skip(t)
 	p := newPair(t, 0)
 	p.work(1000)
 	const links = 30

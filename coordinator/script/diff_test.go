@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // TestAgainstRedis runs every script in testdata/*.lua on both a redis-server and this package, and compares the
 // replies byte for byte. The scripts in a file are separated by "---" lines.
 func TestAgainstRedis(t *testing.T) {
+	slowtest.Skip(t)
 	s := startRedis(t)
 	e := New(Options{})
 	files, err := os.ReadDir("testdata")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // openFiles returns the number of open file descriptors.
@@ -21,6 +23,7 @@ func openFiles() int {
 // At the open file limit, new clients wait until descriptors become available. The listener must neither spin nor stop
 // accepting for good.
 func TestOutOfFiles(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -40,6 +41,7 @@ func (flooder) Closed() {}
 // TestGateLimits verifies that held output and uncommitted records stay within their limits while the log does not
 // commit, and that all clients are read again once it does.
 func TestGateLimits(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		name          string
 		clients, each int

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // eachEpollDriver is like eachDriver, but only for drivers whose loops serve several connections.
@@ -51,6 +53,7 @@ func (c *client) watchSharedBuffer() (check func()) {
 // Input that many clients send while their loop is busy is passed to Prefetch before Data, and each client gets its own
 // replies regardless of the others in the batch.
 func TestReadBatch(t *testing.T) {
+	slowtest.Skip(t)
 	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		clients := h.sameLoop(3 * maxReadBatch)
 		release := clients[0].hold()

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func TestPipelines(t *testing.T) {
@@ -43,6 +45,7 @@ func TestOneBytePerRead(t *testing.T) {
 // When a pipeline's replies exceed SoftOutputLimit, the rest of it is already buffered and no further socket event
 // arrives. The session must still resume once the output has been sent.
 func TestSessionResumesAfterOutputIsSent(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		const n, size = 5000, 5000
@@ -56,6 +59,7 @@ func TestSessionResumesAfterOutputIsSent(t *testing.T) {
 
 // For a client that never reads, commands only run until the socket buffers and SoftOutputLimit are full.
 func TestUnreadRepliesStopTheSession(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
@@ -76,6 +80,7 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 
 // When every command of a long pipeline pauses, all but a few reads' worth of input stays in the socket.
 func TestPausingCommandsDoNotReadAhead(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		const n = 10000
@@ -165,6 +170,7 @@ func TestHalfClose(t *testing.T) {
 }
 
 func TestKilledClients(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		for i := range 50 {
 			c := h.dial()
@@ -192,6 +198,7 @@ func TestKilledClients(t *testing.T) {
 }
 
 func TestManyConnectionsComeAndGo(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		const rounds, burst = 4, 250
 		for range rounds {
@@ -348,6 +355,7 @@ func TestUnsentIsReported(t *testing.T) {
 }
 
 func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {
 		var all sync.WaitGroup
 		for i := range 20 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // newNodeTLS returns the TLS configuration of a node whose certificate is signed by authority.
@@ -53,6 +54,7 @@ func encrypted(c *transport.TLS) func(*Options) {
 }
 
 func TestTLS(t *testing.T) {
+	slowtest.Skip(t)
 	authority := newAuthority(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
@@ -92,6 +94,7 @@ func TestTLS(t *testing.T) {
 }
 
 func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	authority := newAuthority(t)
 	nodes, d := cluster(t, 2, options{change: encrypted(newNodeTLS(t, authority))})

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -281,6 +282,7 @@ func publishAll(t *testing.T, g *server.Node, p, messages int) {
 
 // A subscriber that does not read is disconnected, without affecting the publisher or other subscribers.
 func TestSlowSubscriberIsDisconnected(t *testing.T) {
+	slowtest.Skip(t)
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
 			eachDriver(t, func(t *testing.T, g *server.Node) {

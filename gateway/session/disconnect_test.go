@@ -7,10 +7,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // Clients disconnect in the middle of multi-node sagas. Each saga must be atomic and must leave no key locked.
 func TestClientsDisconnectDuringSagas(t *testing.T) {
+	slowtest.Skip(t)
 	a, b, list, other := keyAt(0, 0), keyAt(1, 0), keyAt(1, 1), keyAt(0, 1)
 	transfer := "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
 	calls := [][]byte{

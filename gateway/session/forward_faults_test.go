@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // Shards move while clients write, and the nodes learn of each move in random order. Every command must succeed and
 // execute exactly once, in its client's order. A shard is empty after each move, because its previous primary is
 // treated as lost.
 func TestWritersWhileShardsMove(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool
@@ -250,6 +252,7 @@ func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 
 // A command for a shard that no node has opened is retried until it times out, and is not executed.
 func TestCommandForUnopenedShardTimesOut(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
@@ -284,6 +287,7 @@ func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 // Peer connections break repeatedly while clients write. Uncertain outcomes are reported as UNKNOWN, and no command
 // executes twice.
 func TestNoCommandExecutesTwice(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var stop atomic.Bool

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // A long pipeline that mixes local, forwarded, multi-node, connection-level and rejected commands is answered in order.
@@ -181,6 +183,7 @@ func TestHalfClosedClients(t *testing.T) {
 }
 
 func TestLargeValuesAcrossNodes(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		var all sync.WaitGroup
@@ -323,6 +326,7 @@ func mallocs(f func()) int {
 
 // In steady state, forwarding a command does not allocate on either node.
 func TestForwardingDoesNotAllocate(t *testing.T) {
+	slowtest.Skip(t)
 	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" { // read in builds with the tag testhooks
 		t.Skip("the delayed log allocates")
 	}

@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // After a push wakes a client that is blocked in BLMOVE, the pusher's next command sees the element at its destination.
 func TestWokenClientsAreServedFirst(t *testing.T) {
+	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, portable bool) { checkWokenClientsServedFirst(newTestCluster(t, 1, portable), 100) })
 }
 
@@ -33,6 +35,7 @@ func checkWokenClientsServedFirst(tc *testCluster, rounds int) {
 
 // Woken clients are also served first when the push, or the commit of the BLMOVE, has to wait for a busy shard.
 func TestWokenClientsAreServedFirstAtBusyShards(t *testing.T) {
+	slowtest.Skip(t)
 	tc := newTestCluster(t, 1, false)
 	var busy sync.WaitGroup
 	t.Cleanup(busy.Wait)

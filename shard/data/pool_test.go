@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"unsafe"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // checkLists verifies that every block is in the right list. It returns the number of pages in use and the numbers of
@@ -35,6 +37,7 @@ func (p *pagePool) checkLists(t *testing.T) (inUse, sparse, idle int) {
 }
 
 func TestPoolNeverAllocatesPageTwice(t *testing.T) {
+	slowtest.Skip(t)
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	var held []unsafe.Pointer

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
@@ -75,6 +76,7 @@ func newMergeSim(t *testing.T, nodes int) *mergeSim {
 // changes it may have seen. If the clocks agree, it also follows every saga that was acknowledged before it. Nothing
 // may be left pending.
 func TestMerge(t *testing.T) {
+	slowtest.Skip(t)
 	const nodes = 3
 	for seed := range uint64(500) {
 		r, w, m := rand.New(rand.NewPCG(seed, 0)), newMergeSim(t, nodes), NewMerger(nodes, nodes)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -176,6 +177,7 @@ func withoutClock(line string) string {
 }
 
 func TestCommitMakesChangesFinal(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
 		var j keyspace.Journal
@@ -273,6 +275,7 @@ func TestActiveExpiry(t *testing.T) {
 // TestScanGuarantee changes the keyspace between the pages of a scan, and verifies that the scan returns every key that
 // existed throughout.
 func TestScanGuarantee(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
 		tagged := rapid.Bool().Draw(rt, "all in one slot")

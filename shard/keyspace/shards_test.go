@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
 // TestManyShardsTakeLittleMore compares the arena memory that a small data set needs in 256 shards and in 16.
 func TestManyShardsTakeLittleMore(t *testing.T) {
+	slowtest.Skip(t)
 	const spare = 16 << 10 // allowed overhead per shard, in bytes
 	value := strings.Repeat("x", 4000)
 	resident := func(shards, keys, least, most int) (bytes int64) {

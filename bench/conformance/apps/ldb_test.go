@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -71,6 +72,7 @@ func runDebugSession(t *testing.T, port, mode, session string) string {
 }
 
 func TestDebugger(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	redis, troupe := startServers(t)
 	for _, mode := range []string{"YES", "SYNC"} {

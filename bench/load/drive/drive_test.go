@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var shape = workload.Shape{Keys: 500, Collections: 10, ValueSize: 20, Seed: 1}
@@ -161,6 +162,7 @@ func TestCancelStopsBlockedRound(t *testing.T) {
 
 // A pipeline larger than the socket buffers completes, against a server that replies before it has read everything.
 func TestPipelineLargerThanSocketBuffers(t *testing.T) {
+	slowtest.Skip(t)
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		server := resptest.Start(t, 0, ok)
 		job := jobFor(t, server.Addr, "SET", 200, 1, 1)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // longOutput is a sample of what redis-benchmark 7.0 prints without --csv.
@@ -114,6 +116,7 @@ func TestBenchmarkFailuresAreReported(t *testing.T) {
 
 // redis-benchmark is stopped when its server is unreachable, because it would otherwise wait forever.
 func TestBenchmarkStopsWhenServerIsUnreachable(t *testing.T) {
+	slowtest.Skip(t)
 	s := open(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, err := s.Round(context.Background(), Limit{Requests: 10})
 	if err == nil || !strings.Contains(err.Error(), "became unreachable") {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/resptest"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // steadyFor returns a short steady load for the jobs.
@@ -40,6 +41,7 @@ func runSteady(t *testing.T, s *Steady) (Second, []Second, string) {
 
 // Every scheduled request is either sent or counted as unsent.
 func TestSteadyAccountsForEveryScheduledRequest(t *testing.T) {
+	slowtest.Skip(t)
 	server := resptest.Start(t, 0, ok)
 	set, incr := jobFor(t, server.Addr, "SET", 1, 6, 1), jobFor(t, server.Addr, "INCR", 1, 6, 1)
 	total, seconds, texts := runSteady(t, steadyFor(1200*time.Millisecond, 500, set, incr))
@@ -118,6 +120,7 @@ func TestSteadySurvivesLostConnections(t *testing.T) {
 
 // When the first node's slots move to the second, clients follow after a MOVED reply.
 func TestSteadyFollowsMovedSlots(t *testing.T) {
+	slowtest.Skip(t)
 	var f *fakeCluster
 	f = startCluster(t, func(node int, args []string) string {
 		if f.primary(args[1]) != node {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/resptest"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -184,6 +185,7 @@ func TestControlRepliesAreBounded(t *testing.T) {
 
 // StartCluster forms a real Redis Cluster with replicas whose members can be discovered, and Stop removes it.
 func TestClusterLifecycle(t *testing.T) {
+	slowtest.Skip(t)
 	redistest.Program(t, "redis-server")
 	ctx := context.Background()
 	c, err := StartCluster(ctx, "cluster", "redis-server", 1, 50)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -118,6 +119,7 @@ func assignSlots(sharedDir string) string {
 }
 
 func TestStartNodesLifecycle(t *testing.T) {
+	slowtest.Skip(t)
 	t.Setenv("TROUPE_PORT", "from-the-environment")
 	sharedDir := t.TempDir()
 	launch := Launch{

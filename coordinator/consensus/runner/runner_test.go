@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -197,6 +198,7 @@ func (c *cluster) equal(wanted []string) {
 }
 
 func TestKillAndRestart(t *testing.T) {
+	slowtest.Skip(t)
 	c := threeVoters(t)
 	wanted := []string{"first"}
 	for round := range 3 {

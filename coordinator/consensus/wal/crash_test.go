@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -103,6 +104,7 @@ func (m *model) match(t *testing.T, l *Log) int {
 // TestCrashes applies random updates to three groups with small segments, fails at a random file operation and discards
 // unsynced data. The log must then hold exactly one of the states since the last sync.
 func TestCrashes(t *testing.T) {
+	slowtest.Skip(t)
 	stopped := errors.New("stopped")
 	later, cut, rotated := 0, int64(0), 0
 	for seed := range uint64(*seeds) {

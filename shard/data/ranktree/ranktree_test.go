@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"pgregory.net/rapid"
 )
@@ -250,6 +251,7 @@ func checkNodes(t *rapid.T, tree *Tree) {
 }
 
 func TestModel(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{t: t, tb: &table{}}
 		m.tree = New(m.tb)
@@ -292,6 +294,7 @@ func TestSeekMember(t *testing.T) {
 // TestUpdateInPlaceKeepsKeys uses a tree of three levels, in which a score that is updated in place may be the key of
 // its leaf, of the leaf's parent, or of neither.
 func TestUpdateInPlaceKeepsKeys(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
 		tb := &table{}
 		tree := New(tb)

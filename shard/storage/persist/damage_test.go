@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -36,6 +37,7 @@ func populatedNode(t *testing.T, seed uint64) *node {
 
 // TestDamage verifies that a flipped bit in any file is detected, and that the error names the file.
 func TestDamage(t *testing.T) {
+	slowtest.Skip(t)
 	n := populatedNode(t, 1)
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)
@@ -90,6 +92,7 @@ func await(t *testing.T, what string, cond func() bool) {
 // TestFullDisk verifies that while the disk rejects writes, the store reports that it is full and commits nothing, and
 // that no data is lost once the disk recovers.
 func TestFullDisk(t *testing.T) {
+	slowtest.Skip(t)
 	for _, op := range []string{"write", "create", "truncate"} {
 		n := populatedNode(t, 3)
 		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })
@@ -121,6 +124,7 @@ func TestFullDisk(t *testing.T) {
 
 // TestPreallocationFailure verifies that writes are rejected before the disk is actually full.
 func TestPreallocationFailure(t *testing.T) {
+	slowtest.Skip(t)
 	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 2)), fs: vfs.NewMemory()}
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "reserve" {
@@ -202,6 +206,7 @@ func failSync(t *testing.T, dropped bool) {
 
 // TestRepair verifies that Repair removes the damaged data, preserves the rest, and keeps the damaged files.
 func TestRepair(t *testing.T) {
+	slowtest.Skip(t)
 	n := populatedNode(t, 7)
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)

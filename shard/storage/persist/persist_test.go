@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -182,6 +183,7 @@ func (n *node) checkpoint() {
 // TestRestarts verifies that after a clean shutdown, a crash or a power loss, a node recovers everything that was
 // committed and nothing that was not logged, with each saga either complete or still prepared.
 func TestRestarts(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range *seeds {
 		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 1)), fs: vfs.NewMemory()}
 		n.start()

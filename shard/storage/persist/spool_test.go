@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -13,6 +14,7 @@ import (
 // TestSpool verifies that after a power loss a spool has a gapless sequence of pieces that reaches at least the last
 // sync.
 func TestSpool(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range 10 * *seeds {
 		r, fs := rand.New(rand.NewPCG(seed, 1)), vfs.NewMemory()
 		last, durable := 0, 0

@@ -3,11 +3,14 @@ package persist_test
 import (
 	"sync"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestStalledDisk verifies that commands continue while a write or sync of the log hangs, so that no holder of a
 // mailbox lock waits for the disk. During a hanging sync, their records are still written.
 func TestStalledDisk(t *testing.T) {
+	slowtest.Skip(t)
 	for _, op := range []string{"write", "sync"} {
 		n := populatedNode(t, 11)
 		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() })

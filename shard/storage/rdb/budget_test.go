@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -54,6 +55,7 @@ func craftPendingStream(name []byte, pending int) []byte {
 
 // TestOneBudgetPerValue verifies that the size limit applies to a value as a whole, even if each of its parts is small.
 func TestOneBudgetPerValue(t *testing.T) {
+	slowtest.Skip(t)
 	const limit = 2 << 20
 	collection := func(kind byte, texts int) []byte {
 		var e Encoder

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -103,6 +104,7 @@ func TestMalformedPayloads(t *testing.T) {
 // TestMemoryBoundedByInput verifies that memory use is bounded by the bytes actually read, even with huge declared
 // lengths or endless input.
 func TestMemoryBoundedByInput(t *testing.T) {
+	slowtest.Skip(t)
 	read := func(in io.Reader, limit int) error {
 		emitted := 0
 		_, err := rdb.Read(in, rdb.Options{Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
@@ -164,6 +165,7 @@ func deliver(h *enginetest.Harness) {
 }
 
 func TestFileRoundTrip(t *testing.T) {
+	slowtest.Skip(t)
 	for _, e := range []*rdb.Encoder{{}, {NoCompression: true}, {Access: true}, {Access: true, LFU: true}} {
 		h := enginetest.New(t, shard.Commands())
 		fill(h)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -63,6 +64,7 @@ func run(t *testing.T, c *redis.Client, all []seedCommand) {
 
 // TestRedisReadsTroupeFiles verifies that Redis loads a file written by Troupe and then saves the same data.
 func TestRedisReadsTroupeFiles(t *testing.T) {
+	slowtest.Skip(t)
 	h := enginetest.New(t, shard.Commands())
 	h.Now = time.Now().UnixMilli()
 	fill(h)
@@ -84,6 +86,7 @@ func TestRedisReadsTroupeFiles(t *testing.T) {
 // TestTroupeReadsRedisFiles runs the same commands on Troupe and Redis and verifies that Redis's file loads as the keys
 // that Troupe has.
 func TestTroupeReadsRedisFiles(t *testing.T) {
+	slowtest.Skip(t)
 	for _, options := range [][]string{{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"}} {
 		c, dir := startRedis(t, nil, options...)
 		h := enginetest.New(t, shard.Commands())

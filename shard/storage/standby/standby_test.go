@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -73,6 +74,7 @@ func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 // TestStandby verifies that a replica that was started at any point equals its primary at any later point, with
 // prepared sagas kept separate, even after shards have moved.
 func TestStandby(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range *seeds {
 		r := rand.New(rand.NewPCG(seed, 7))
 		log := changelog.New()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/generic"
@@ -193,6 +194,7 @@ func TestRenameAndMoveInOneShard(t *testing.T) {
 }
 
 func TestRollback(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		h := newHarness(t)
 		for _, key := range fill(h, rapid.SampledFrom([]int{1, 30}).Draw(rt, "elements")) {

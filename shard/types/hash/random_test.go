@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // bulks splits a flat RESP2 array of bulk strings.
@@ -103,6 +105,7 @@ func TestScan(t *testing.T) {
 }
 
 func TestScanTable(t *testing.T) {
+	slowtest.Skip(t)
 	h := newHarness(t)
 	const n = 5000
 	for i := range n {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"pgregory.net/rapid"
 )
@@ -13,6 +14,7 @@ import (
 // TestRepliesMatchRedis verifies that random commands, including invalid ones, get the same replies as from
 // redis-server.
 func TestRepliesMatchRedis(t *testing.T) {
+	slowtest.Skip(t)
 	o := redistest.Dial(t, redistest.Start(t))
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {

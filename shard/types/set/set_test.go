@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/set"
@@ -130,6 +131,7 @@ func TestScan(t *testing.T) {
 }
 
 func TestScanTable(t *testing.T) {
+	slowtest.Skip(t)
 	h := newHarness(t)
 	const n = 5000
 	for i := range n {
