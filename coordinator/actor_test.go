@@ -64,7 +64,8 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime, served: make(chan string, 64), background: &sync.Mutex{}}
+	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime,
+		served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
 		for _, h := range node.Env.Shards {
@@ -289,7 +290,8 @@ func (r *rig) checkSum(mget string, want int) {
 // A program that panics leaves no locks, no partial writes and no waiting client.
 func TestCrashedCoordinator(t *testing.T) {
 	spec := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
-		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
+		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1},
+			Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
 	r := newRig(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoOne(t.Find("set"), nil, t.Args[1], []byte("half"))
 		t.DoOne(t.Find("set"), nil, t.Args[2], []byte("half"))

@@ -95,7 +95,8 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 		}
 	}
 	for _, c := range programs.Commands() {
-		if c.Spec.Flags&command.Internal == 0 && len(c.Spec.Subs) == 0 && c.Spec.Route != command.RouteRefuse && !covered[c.Spec.Name] && isTop(a, c.Spec) {
+		if c.Spec.Flags&command.Internal == 0 && len(c.Spec.Subs) == 0 && c.Spec.Route != command.RouteRefuse &&
+			!covered[c.Spec.Name] && isTop(a, c.Spec) {
 			t.Errorf("testdata/agree.txt has no line with %s", c.Spec.Name)
 		}
 	}
@@ -243,7 +244,9 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 	argv := slices.Clone(readers[kind])
 	argv[1] = key
 	args, out := toArgs(argv), &reply.Writer{}
-	e.Step(&engine.Request{Cmd: r.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now}, nil)
+	e.Step(&engine.Request{
+		Cmd: r.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now,
+	}, nil)
 	value := flat(out.Buf)
 	if kind == keyspace.Set || kind == keyspace.Hash {
 		parts := strings.Fields(value)
@@ -254,6 +257,8 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 }
 
 // agreeLibrary defines the functions that testdata/agree.txt calls.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 const agreeLibrary = `#!lua name=agree
 redis.register_function('pay', function(keys, args) return {redis.call('DECRBY', keys[1], args[1]), redis.call('INCRBY', keys[2], args[1])} end)
 redis.register_function{function_name='look', flags={'no-writes'}, callback=function(keys) return redis.call('MGET', keys[1], 'payee') end}`

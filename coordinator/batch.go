@@ -82,7 +82,8 @@ func (n *Coordinators) NewBatcher() *Batcher {
 // batched, Add does nothing and returns false.
 func (g *Batcher) Add(d Driver, ticket uint64, call *saga.Call) bool {
 	k := g.kindOf(call)
-	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation || !g.shards.allows(g.n, call) {
+	if k == unbatched || argBytes(call) > maxBatchedCallBytes || call.Allowance == engine.Probation ||
+		!g.shards.allows(g.n, call) {
 		return false
 	}
 	queue := &g.queues[k]
@@ -200,7 +201,8 @@ func (c *instance) hasSameArgs(call *saga.Call) bool {
 // fits reports whether the call can be added to this batch of kind k.
 func (c *instance) fits(k batchKind, call *saga.Call) bool {
 	switch {
-	case len(c.members) >= c.queue.maxCalls, c.args.Size() >= maxBatchBytes, c.ownCall.DB != call.DB, c.out.Proto != call.Out.Proto:
+	case len(c.members) >= c.queue.maxCalls, c.args.Size() >= maxBatchBytes, c.ownCall.DB != call.DB,
+		c.out.Proto != call.Out.Proto:
 		return false
 	case k == programWrites:
 		return c.keys.compatibleWith(call)

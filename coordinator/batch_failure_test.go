@@ -43,9 +43,13 @@ func (l *loop) runPosted() {
 // The calls of a failed batch are retried individually, because only one of them may be at fault.
 func TestFailedBatchIsRetriedIndividually(t *testing.T) {
 	r, p, l := newBatchRig(t)
-	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.requests[0].Saga, From: 2, Attempt: p.requests[0].Attempt, Round: 1})
+	r.sagas.HandleResponse(&engine.SagaResponse{
+		Kind: engine.ResponseFailed, Saga: p.requests[0].Saga, From: 2, Attempt: p.requests[0].Attempt, Round: 1,
+	})
 	l.runPosted()
-	requests := slices.DeleteFunc(p.requests[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
+	requests := slices.DeleteFunc(p.requests[1:], func(o *engine.SagaRequest) bool {
+		return o.Kind != engine.RequestRun
+	})
 	if l.done || len(requests) != 2 || len(requests[0].Work[0].Steps) != 1 || len(requests[1].Work[0].Steps) != 1 {
 		t.Errorf("replied %q, sent %v", l.out, requests)
 	}

@@ -19,7 +19,8 @@ func (g *Batcher) CanAddOrdered(d Driver, call *saga.Call) bool {
 		return false
 	}
 	c := g.queues[k].collecting
-	return c != nil && c.fits(k, call) && slices.ContainsFunc(c.members, func(m batchMember) bool { return m.driver == d }) &&
+	return c != nil && c.fits(k, call) &&
+		slices.ContainsFunc(c.members, func(m batchMember) bool { return m.driver == d }) &&
 		g.shards.allows(g.n, call)
 }
 

@@ -44,10 +44,12 @@ func (g *Batcher) StartReady(now int64) {
 			batches, calls := queue.load(k, now)
 			var c *instance
 			switch {
-			case len(queue.full) > 0 && (calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls || queue.full[0].overdue(now)):
+			case len(queue.full) > 0 &&
+				(calls+len(queue.full[0].members) <= maxRunningBatches*maxBatchCalls || queue.full[0].overdue(now)):
 				c = queue.full[0]
 				queue.full = slices.Delete(queue.full, 0, 1)
-			case len(queue.full) > 0, batches >= maxRunningBatches, k == repeatedCalls && g.runningRepeats[queue.collecting.hash] >= maxRunningBatches:
+			case len(queue.full) > 0, batches >= maxRunningBatches,
+				k == repeatedCalls && g.runningRepeats[queue.collecting.hash] >= maxRunningBatches:
 			case calls <= lightLoadCalls, len(queue.collecting.members) >= min(2*calls, queue.maxCalls):
 				c, queue.collecting = queue.collecting, nil
 			}

@@ -131,7 +131,8 @@ func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 		t.Error("calls that must run alone were batched")
 	}
 	g.queues[planReads].maxCalls = 2
-	for i, call := range []*saga.Call{r.call(fields("MGET a b")), other, resp3, r.call(fields("MGET b")), r.call(fields("MGET a")), r.call(fields("MGET b a"))} {
+	for i, call := range []*saga.Call{r.call(fields("MGET a b")), other, resp3, r.call(fields("MGET b")),
+		r.call(fields("MGET a")), r.call(fields("MGET b a"))} {
 		g.Add(c, uint64(i), call)
 	}
 	c.await(r, g, 6)
@@ -164,7 +165,8 @@ func TestBatchIsolatesFailure(t *testing.T) {
 	r.now += 20
 	g := r.sagas.NewBatcher()
 	g.queues[planWrites].maxCalls = maxBatchCalls
-	got := r.runBatched(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}), r.call(fields("DEL a nosuch")))
+	got := r.runBatched(g, r.call(fields("MSET a 1 b 2")), r.call([]string{"MSET", "c", "3", bad, "4"}),
+		r.call(fields("DEL a nosuch")))
 	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrRolledBack) || got[2] != ":1" {
 		t.Errorf("got replies %q", got)
 	}
@@ -211,8 +213,10 @@ func TestLongBatchedCallsEscalate(t *testing.T) {
 func TestRepeatedMatchesSequential(t *testing.T) {
 	slowtest.Skip(t)
 	for _, line := range []string{
-		"RPOPLPUSH l other", "LMOVE l other LEFT RIGHT", "LMOVE l nosuch RIGHT RIGHT", "RPOPLPUSH nosuch l", "RPOPLPUSH l a", "RPOPLPUSH a l",
-		"RPOPLPUSH nosuch a", "LMOVE l other LEFT UP", "LMOVE long l LEFT LEFT", "SINTER s1 s2", "SUNION s1 l", "ZUNION 1 nosuch",
+		"RPOPLPUSH l other", "LMOVE l other LEFT RIGHT", "LMOVE l nosuch RIGHT RIGHT", "RPOPLPUSH nosuch l",
+		"RPOPLPUSH l a", "RPOPLPUSH a l",
+		"RPOPLPUSH nosuch a", "LMOVE l other LEFT UP", "LMOVE long l LEFT LEFT", "SINTER s1 s2", "SUNION s1 l",
+		"ZUNION 1 nosuch",
 	} {
 		a, b := newRig(t, 5), newRig(t, 5)
 		for _, r := range []*rig{a, b} {
@@ -260,7 +264,8 @@ func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
 		calls = append(calls, r.call(fields("LMOVE l gone LEFT RIGHT")))
 	}
 	g.lastHash = hashArgs(calls[0]) // Make the first call join the batch too.
-	if got := r.runBatched(g, calls...); !slices.Equal(got, strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
+	if got := r.runBatched(g, calls...); !slices.Equal(got,
+		strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
 		t.Errorf("got replies %q", got)
 	}
 }

@@ -20,7 +20,9 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		running.Tick(now, threshold)
 		return running.Busy()
 	}
-	call := r.call([]string{"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.nameAt(remoteShard)})
+	call := r.call([]string{
+		"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.nameAt(remoteShard),
+	})
 	call.Now = now
 	replied := make(chan string, 1)
 	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })

@@ -48,7 +48,9 @@ func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 
 // Handoff returns the Handoff function for the waiter of a blocked call. When one of the call's keys becomes ready,
 // that function runs the call again as the saga id. It calls done as Submit does.
-func (n *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64) {
+func (n *Coordinators) Handoff(
+	id engine.SagaID, call *saga.Call, done func(),
+) func(db int, key []byte, position uint64) {
 	return func(db int, key []byte, position uint64) {
 		handed := &saga.Handoff{Shard: n.env.ShardOf(key), DB: db, Key: slices.Clone(key), Position: position}
 		n.start(&instance{n: n, id: id, call: call, done: done}, handed)

@@ -21,7 +21,9 @@ type loop struct {
 func (*loop) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
 func (l *loop) Post(f func())                                             { l.posted <- f }
 func (l *loop) IsLoop(any) bool                                           { return false }
-func (l *loop) Done(_ uint64, out []byte)                                 { l.out, l.done = append(l.out[:0], out...), true }
+func (l *loop) Done(_ uint64, out []byte) {
+	l.out, l.done = append(l.out[:0], out...), true
+}
 
 // drive runs a call as a saga that this goroutine drives.
 func (r *rig) drive(l *loop, call *saga.Call) string {

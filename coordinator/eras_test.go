@@ -20,7 +20,8 @@ func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, 
 		r, p := newPeerRig(t)
 		setThirdState(r, topology.Up)
 		done := make(chan struct{})
-		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(localShard), "1", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() { close(done) })
+		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(localShard), "1", r.nameAt(remoteShard), "2",
+			r.nameAt(downShard), "3"}), func() { close(done) })
 		for runs = nil; len(runs) < 2; {
 			runs = append(runs, p.sent()...)
 		}
@@ -54,7 +55,9 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 				}
 			}
 			if c.knows {
-				r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2})
+				r.sagas.HandleResponse(&engine.SagaResponse{
+					Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2,
+				})
 				p.mu.Lock()
 				p.suspected = true
 				p.mu.Unlock()
@@ -80,8 +83,9 @@ func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
 		r.sagas.HandleResponse(&engine.SagaResponse{
-			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: topology.IncarnationID(i + 2),
-			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
+			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1,
+			From: topology.IncarnationID(i + 2),
+			Out:  []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
 		})
 	}
 }
@@ -94,7 +98,9 @@ func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 	setThirdState(r, topology.Down)
 	vote(r, runs)
 	<-done
-	committed := engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
+	committed := engine.SagaResponse{
+		Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2,
+	}
 	r.sagas.HandleResponse(&committed)
 	first, keeps := r.node.Env.Eras.Current(), 0
 	r.startTicking()
@@ -121,7 +127,9 @@ func TestInDoubtOutcomeIsRetained(t *testing.T) {
 	r, p := newPeerRig(t)
 	setThirdState(r, topology.Up)
 	done := make(chan struct{})
-	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() { close(done) })
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() {
+		close(done)
+	})
 	var runs []*engine.SagaRequest
 	r.waitFor("the prepare requests", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	p.setUnreachable(connectTimeoutMillis)
@@ -130,7 +138,9 @@ func TestInDoubtOutcomeIsRetained(t *testing.T) {
 	r.waitFor("the end of the saga", func() bool { return r.sagas.Live() == 0 })
 	p.setUnreachable(0)
 	p.sent()
-	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
+	r.sagas.HandleResponse(&engine.SagaResponse{
+		Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true,
+	})
 	if received := p.sent(); len(received) != 1 || received[0].Kind != engine.RequestResolve {
 		t.Errorf("the participant was sent %+v", received[0])
 	}
@@ -143,7 +153,8 @@ func TestInDoubtListOverflow(t *testing.T) {
 		r.sagas.dropFailed(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})
 	}
 	for i := range maxInDoubt + 10 {
-		if o := r.sagas.orphanRequest(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)), Attempt: 1}); o.Kind != engine.RequestResolve {
+		if o := r.sagas.orphanRequest(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: sagaOf(1, 1+(i^5)),
+			Attempt: 1}); o.Kind != engine.RequestResolve {
 			t.Fatalf("a participant of saga %d was sent request kind %d", i, o.Kind)
 		}
 	}

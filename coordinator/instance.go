@@ -136,7 +136,9 @@ func (c *instance) handlePanic() {
 }
 
 // SendRequest implements saga.Port.
-func (c *instance) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (c *instance) SendRequest(
+	to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
+) *engine.SagaResponse {
 	return c.n.sendRequest(c.driver, to, p, o)
 }
 

@@ -10,12 +10,15 @@ import (
 // interleavedCalls holds batches of calls with programs. Within a batch, no call uses a key that another one writes.
 var interleavedCalls = [][]string{
 	{
-		"SINTER s1 s2", "SUNION s1 s2 s3", "SDIFF s1 s2", "SINTERCARD 2 s1 s3 LIMIT 1", "SINTER s1 s2", "SINTER s1 l", "ZUNION 2 z1 s1 WITHSCORES",
+		"SINTER s1 s2", "SUNION s1 s2 s3", "SDIFF s1 s2", "SINTERCARD 2 s1 s3 LIMIT 1", "SINTER s1 s2", "SINTER s1 l",
+		"ZUNION 2 z1 s1 WITHSCORES",
 		"ZINTER 2 z1 z2 WEIGHTS 1", "ZDIFF 2 z1 z2", "SUNION nosuch", "PFCOUNT h1 h2", "LCS a b", "ZINTERCARD 2 z1 z2",
 	},
 	{
-		"SINTERSTORE d1 s1 s2", "SUNIONSTORE d2 s1 s2", "ZUNIONSTORE d3 2 z1 s1", "COPY a a1", "RENAME b b1", "RENAME nosuch no", "SMOVE m1 m2 x",
-		"LMOVE l l1 LEFT RIGHT", "MSETNX n1 1 n2 2", "BITOP AND d4 a a", "PFMERGE d5 h1 h2", "SDIFFSTORE d6 s3 s1", "RENAMENX e e", "ZRANGESTORE d7 z1 0 -1",
+		"SINTERSTORE d1 s1 s2", "SUNIONSTORE d2 s1 s2", "ZUNIONSTORE d3 2 z1 s1", "COPY a a1", "RENAME b b1",
+		"RENAME nosuch no", "SMOVE m1 m2 x",
+		"LMOVE l l1 LEFT RIGHT", "MSETNX n1 1 n2 2", "BITOP AND d4 a a", "PFMERGE d5 h1 h2", "SDIFFSTORE d6 s3 s1",
+		"RENAMENX e e", "ZRANGESTORE d7 z1 0 -1",
 	},
 }
 
@@ -24,9 +27,12 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 	for _, proto := range []uint8{2, 3} {
 		a, b := newRig(t, 5), newRig(t, 5)
 		for _, r := range []*rig{a, b} {
-			r.submit(r.call(fields("EXEC"), fields("SET a abcde"), fields("SET b bxdye"), fields("SET e 1"), fields("RPUSH l 1 2 3"),
-				fields("SADD s1 1 2 3 x"), fields("SADD s2 2 3 y"), fields("SADD s3 x y z 2"), fields("SADD m1 x y"), fields("SADD m2 z"),
-				fields("ZADD z1 1 a 2 b 3 x"), fields("ZADD z2 5 b 7 x"), fields("PFADD h1 a b c"), fields("PFADD h2 c d")))
+			r.submit(r.call(fields("EXEC"), fields("SET a abcde"), fields("SET b bxdye"), fields("SET e 1"),
+				fields("RPUSH l 1 2 3"),
+				fields("SADD s1 1 2 3 x"), fields("SADD s2 2 3 y"), fields("SADD s3 x y z 2"), fields("SADD m1 x y"),
+				fields("SADD m2 z"),
+				fields("ZADD z1 1 a 2 b 3 x"), fields("ZADD z2 5 b 7 x"), fields("PFADD h1 a b c"),
+				fields("PFADD h2 c d")))
 		}
 		for k, lines := range interleavedCalls {
 			g := b.sagas.NewBatcher()

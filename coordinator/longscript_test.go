@@ -21,7 +21,9 @@ func TestScriptWithSlowCommandsEscalates(t *testing.T) {
 	for !r.runner.Inline(short) { // A shard may still be finishing its start message.
 		runtime.Gosched()
 	}
-	long := r.call([]string{"EVAL", "redis.call('incr', 'n') for i = 1, 4 do redis.call('long') end return redis.call('get', 'n')", "0"})
+	long := r.call([]string{
+		"EVAL", "redis.call('incr', 'n') for i = 1, 4 do redis.call('long') end return redis.call('get', 'n')", "0",
+	})
 	if runs = 0; r.runner.Inline(long) || runs != 2 {
 		t.Fatalf("the script held the loop for %d ticks, want 2", runs)
 	}

@@ -24,7 +24,8 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.o.Seed + uint64(i), Handlers: n.handlers, Effects: n.o.Effects,
-			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i), Closed: n.o.RecoverShard != nil,
+			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i),
+			Closed:   n.o.RecoverShard != nil,
 			Memory:   &n.Env.Memory.Memory,
 			Counters: &n.Env.KeyCounters,
 			Tracking: n.o.Tracking,

@@ -49,7 +49,8 @@ func (r *rig) waitFor(what string, holds func() bool) {
 
 // mset starts an MSET of one local and one remote key, and returns the channel for its reply.
 func (r *rig) mset(value string) chan string {
-	call, replied := r.call([]string{"MSET", r.nameAt(localShard), value, r.nameAt(remoteShard), value}), make(chan string, 1)
+	call, replied :=
+		r.call([]string{"MSET", r.nameAt(localShard), value, r.nameAt(remoteShard), value}), make(chan string, 1)
 	call.Now = time.Now().UnixMilli()
 	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
 	return replied
@@ -65,7 +66,8 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 				return true
 			}
 			// The local shard was busy, so the saga needs another round.
-			r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
+			r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt,
+				Round: 1, From: 2, Out: []byte("+OK\r\n"), Ends: []int{5}})
 		}
 		return false
 	})
@@ -83,7 +85,9 @@ func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 
 // A partition counts as neither a yes nor a no vote. The saga ends with the same outcome on both sides.
 func TestPartitionIsNotAVote(t *testing.T) {
-	for vote, want := range map[engine.RequestKind]string{engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1"} {
+	for vote, want := range map[engine.RequestKind]string{
+		engine.RequestVoteYes: "*1 $1 1", engine.RequestVoteNo: "*1 $-1",
+	} {
 		r, p := newPeerRig(t)
 		run := r.inDoubt(p)
 		if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
@@ -126,7 +130,8 @@ func TestPartitionBeforeSagaHasNoEffect(t *testing.T) {
 	p.setUnreachable(connectTimeoutMillis)
 	r.startTicking()
 	r.waitFor("the reply", func() bool { return len(replied) > 0 })
-	if got := <-replied + r.submit(r.call([]string{"MGET", r.nameAt(localShard)})); got != "-"+string(saga.ErrDown)+"*1 $-1" {
+	if got := <-replied + r.submit(r.call([]string{"MGET", r.nameAt(localShard)})); got != "-"+string(saga.ErrDown)+
+		"*1 $-1" {
 		t.Error(got)
 	}
 }
@@ -163,7 +168,9 @@ func TestCrossNodeReadsNeedLease(t *testing.T) {
 		r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
 		r.waitFor("the reply", func() bool {
 			for _, o := range p.sent() {
-				a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2}
+				a := &engine.SagaResponse{
+					Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
+				}
 				if o.Kind == engine.RequestAbort {
 					a.Kind = engine.ResponseAborted
 				} else if len(o.Work) > 0 {

@@ -35,7 +35,9 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // sendRequest sends a request to the participant in incarnation p of a member, and returns the response if it is
 // available immediately. If there is no connection yet, the request is resent on the next tick. The driver d is the
 // calling event loop, or nil.
-func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (n *Coordinators) sendRequest(
+	d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
+) *engine.SagaResponse {
 	topo := n.env.Topology.Load()
 	m := topo.Member(to)
 	successor, as := topo.Successor(p)
@@ -59,7 +61,8 @@ func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topolog
 		return n.participants.handle(o)
 	case m.State == topology.Down:
 		return unavailableResponse(topo, to, o, engine.ResponseDown)
-	case !n.env.Eras.MustWithhold(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
+	case !n.env.Eras.MustWithhold(cmp.Or(as, p), o.Era) &&
+		(d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
 	case partitioned(n.peers, to):
 		return &engine.SagaResponse{Kind: engine.ResponsePartitioned}
@@ -79,7 +82,9 @@ func partitioned(p Peers, to topology.MemberNumber) bool {
 // unavailableResponse returns the response to a request for an unavailable member. That is a response of the given
 // kind, unless the member can be failed over. In that case the saga either restarts or keeps resending until the new
 // primary responds.
-func unavailableResponse(topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+func unavailableResponse(
+	topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind,
+) *engine.SagaResponse {
 	switch {
 	case !topo.CanFailOver(to):
 		return &engine.SagaResponse{Kind: kind}
@@ -186,7 +191,8 @@ func (n *Coordinators) deliver(id engine.SagaID, message any) bool {
 // orphanRequest returns the request that ends a participant whose saga has already ended.
 func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest {
 	o := &engine.SagaRequest{
-		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Current(), Now: n.runtime.Now(), EndOptions: engine.EndOptions{NoResponse: true},
+		Kind: engine.RequestAbort, Saga: a.Saga, Attempt: a.Attempt, Era: n.env.Eras.Current(), Now: n.runtime.Now(),
+		EndOptions: engine.EndOptions{NoResponse: true},
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -242,7 +248,9 @@ func (n *Coordinators) Unwatch(watches []saga.Watch) {
 
 // onKeyShard runs local on the key's shard if this node is its primary. Otherwise it calls remote, which sends a
 // message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
-func (n *Coordinators) onKeyShard(name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int)) {
+func (n *Coordinators) onKeyShard(
+	name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int),
+) {
 	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)
 	if primary := d.Assignments[index].Primary; primary != d.Self {

@@ -101,8 +101,10 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	r.sagas.SetPeers(p)
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
-		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
-		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1}, downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
+		Members: []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2},
+			{Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
+		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1},
+			downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
 	r.node.ApplyTopology(d, nil)
 	for i := range r.node.Env.Shards {
@@ -140,13 +142,15 @@ func TestRequestRouting(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
 	request := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
-		return r.sagas.sendRequest(nil, to, process, &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
+		return r.sagas.sendRequest(nil, to, process,
+			&engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
 		to      topology.MemberNumber
 		process topology.IncarnationID
 		want    engine.ResponseKind
-	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost}, {2, 1 << 13, engine.ResponseLost}} {
+	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost},
+		{2, 1 << 13, engine.ResponseLost}} {
 		if a := request(c.to, c.process); a == nil || a.Kind != c.want {
 			t.Errorf("node %d, incarnation %d: %+v", c.to, c.process, a)
 		}
@@ -217,7 +221,8 @@ func TestOrphanedParticipants(t *testing.T) {
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
 		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
 		{engine.SagaResponse{Kind: engine.ResponseCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
-		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: sagaOf(1, 1)}, engine.RequestDecline},
+		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: sagaOf(1, 1)},
+			engine.RequestDecline},
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
@@ -246,14 +251,21 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		r.sagas.RegisterWaiter(w)
 		if removed {
 			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(remoteShard)), []byte(r.nameAt(localShard))})
-			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2", r.nameAt(remoteShard), id)
+			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2",
+				r.nameAt(remoteShard), id)
 			if messages := p.drain(); !slices.Equal(messages, []string{want}) {
 				t.Errorf("sent %q, want %q", messages, want)
 			}
 		}
-		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"), Position: 9})
+		r.sagas.HandleResponse(&engine.SagaResponse{
+			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"),
+			Position: 9,
+		})
 		first := p.sent()
-		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"), Position: 8})
+		r.sagas.HandleResponse(&engine.SagaResponse{
+			Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"),
+			Position: 8,
+		})
 		second := p.sent()
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
 			t.Errorf("handed off %q, sent %+v", handed, first)
@@ -290,7 +302,8 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	if call := r.call([]string{"MGET", name}); r.inline(call) == "" {
 		t.Fatal("no reply")
 	}
-	watch := &saga.Call{Cmd: r.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: r.now, Out: r.call([]string{"MGET", name}).Out}
+	watch := &saga.Call{Cmd: r.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: r.now,
+		Out: r.call([]string{"MGET", name}).Out}
 	for !r.runner.Inline(watch) { // The shard may still be busy.
 		runtime.Gosched()
 	}
@@ -306,7 +319,8 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 			t.Errorf("%d keys are still watched", e.Watched())
 		}
 	})
-	if messages, want := p.drain(), fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(messages, []string{want}) {
+	if messages, want := p.drain(),
+		fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(messages, []string{want}) {
 		t.Errorf("sent %q, want %q", messages, want)
 	}
 	p.partitioned = true

@@ -29,11 +29,16 @@ func TestOpenRecoveredShard(t *testing.T) {
 		now  topology.Assignment
 		keys int // -1 if the shard is on another node
 	}{
-		{"at the previous epoch", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
-		{"the disk missed some epochs", topology.StoredShard{Epoch: 2}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
-		{"older than the current assignment", topology.StoredShard{Epoch: 1}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
-		{"imported by the move", topology.StoredShard{MoveID: 7}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
-		{"imported by another move", topology.StoredShard{MoveID: 6}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"at the previous epoch", topology.StoredShard{Epoch: 4},
+			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"the disk missed some epochs", topology.StoredShard{Epoch: 2},
+			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"older than the current assignment", topology.StoredShard{Epoch: 1},
+			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"imported by the move", topology.StoredShard{MoveID: 7},
+			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
+		{"imported by another move", topology.StoredShard{MoveID: 6},
+			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,7 +52,9 @@ func TestOpenRecoveredShard(t *testing.T) {
 			}
 			r.d = topology.Topology{
 				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-				Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
+				Members: []topology.Member{
+					{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
+				},
 			}
 			r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{c.now} })
 			r.expect(c.keys >= 0, 5, c.keys)

@@ -38,7 +38,9 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 		return RecoveredShard{}
 	}
 	delete(r.shards, shard)
-	return RecoveredShard{StoredShard: topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns}
+	return RecoveredShard{
+		StoredShard: topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns,
+	}
 }
 
 // RestoreParticipants restores the participants of the recovered sagas as soon as all shards have been claimed.
@@ -78,7 +80,8 @@ func (n *Node) switchoverStates(
 ) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.FromSwitchover() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == d.Self && a.FromSwitchover() &&
+			(i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}

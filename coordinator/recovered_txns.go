@@ -77,7 +77,8 @@ func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 		}
 	}
 	for i, locks := range record.Locks { // Iteration order does not matter.
-		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt, InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
+		p.branches[i] = append(p.branches[i], engine.Prepared{Saga: record.Saga, Attempt: record.Attempt,
+			InheritedFrom: record.Incarnation, Locks: locks, Operations: operations[i]})
 	}
 	p.prepared = append(p.prepared, preparedTxn{record, position, found.Metadata})
 	return nil
@@ -146,7 +147,8 @@ func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 	p.onShardsDone(func() {
 		log, now := n.runtime.Log(), n.runtime.Now()
 		for _, txn := range p.prepared {
-			if id := (changelog.Saga{ID: uint64(txn.Saga), Attempt: txn.Attempt, InheritedFrom: uint64(txn.Incarnation)}); txn.position != 0 {
+			if id := (changelog.Saga{ID: uint64(txn.Saga), Attempt: txn.Attempt,
+				InheritedFrom: uint64(txn.Incarnation)}); txn.position != 0 {
 				log.RestorePrepared(id, txn.position)
 			} else {
 				log.Prepare(id, txn.metadata)

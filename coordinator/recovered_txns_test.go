@@ -15,7 +15,8 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7},
+		{IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
 	r.node.ApplyTopology(&d, nil)
 	answers := func(p topology.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
@@ -39,7 +40,9 @@ func TestTwoSimultaneousFailovers(t *testing.T) {
 func TestOutcomesAreRestoredBeforeShardsOpen(t *testing.T) {
 	r, _ := newPeerRig(t)
 	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
-	txns, err := NewRecoveredTxns(0, &replay.State{Shards: map[int]replay.Shard{localShard: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
+	txns, err := NewRecoveredTxns(0, &replay.State{
+		Shards: map[int]replay.Shard{localShard: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,8 @@ func benchmarkRequest(b *testing.B, r *rig, name string, run *uint32) {
 			b.Fatalf("%+v", a)
 		}
 		r.sagas.HandleRequest(&engine.SagaRequest{
-			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now, EndOptions: engine.EndOptions{NoResponse: true},
+			Kind: engine.RequestCommit, Saga: o.Saga, Attempt: o.Attempt, Era: *run, Now: r.now,
+			EndOptions: engine.EndOptions{NoResponse: true},
 		})
 	}
 	b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")

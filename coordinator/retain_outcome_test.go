@@ -17,7 +17,9 @@ type manualPort struct {
 	last engine.SagaRequest
 }
 
-func (h *manualPort) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (h *manualPort) SendRequest(
+	to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
+) *engine.SagaResponse {
 	h.last = *o
 	return h.r.sagas.sendRequest(nil, to, p, o)
 }
@@ -58,14 +60,18 @@ func preparedThree(t *testing.T) (*manualPort, *fakePeers) {
 		d.Assignments[unassignedShard] = topology.Assignment{Primary: 4, Epoch: 1}
 	})
 	h := &manualPort{r: r}
-	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(remoteShard), "1", r.nameAt(downShard), "2", r.nameAt(unassignedShard), "3"}), h, nil)
+	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1),
+		r.call([]string{"MSET", r.nameAt(remoteShard), "1", r.nameAt(downShard), "2", r.nameAt(unassignedShard), "3"}),
+		h, nil)
 	h.Start()
 	return h, p
 }
 
 func (h *manualPort) allVote() {
 	for from := range topology.IncarnationID(3) {
-		h.respond(from+2, engine.SagaResponse{Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
+		h.respond(from+2, engine.SagaResponse{
+			Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
+		})
 	}
 }
 
@@ -91,7 +97,8 @@ func TestErasWaitForLastParticipant(t *testing.T) {
 func TestEraHoldAppliesToSuccessor(t *testing.T) {
 	h, p := preparedThree(t)
 	h.r.change(func(d *topology.Topology) {
-		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []topology.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
+		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations =
+			5, 5, []topology.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()
 	h.respond(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
@@ -101,7 +108,9 @@ func TestEraHoldAppliesToSuccessor(t *testing.T) {
 	}
 	p.setUnreachable(0)
 	p.sent()
-	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Current()})
+	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{
+		Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Current(),
+	})
 	if len(p.sent()) > 0 {
 		t.Error("it was sent a request that makes it forget what node 3 will ask for")
 	}

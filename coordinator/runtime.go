@@ -112,7 +112,9 @@ func (h participantHost) Successor(p topology.IncarnationID) (topology.Incarnati
 // AnyMemberMissing implements participant.Host.
 func (h participantHost) AnyMemberMissing() bool {
 	d := h.n.env.Topology.Load()
-	return slices.ContainsFunc(d.Members, func(m topology.Member) bool { return h.memberStatus(d, &m) != participant.Up })
+	return slices.ContainsFunc(d.Members, func(m topology.Member) bool {
+		return h.memberStatus(d, &m) != participant.Up
+	})
 }
 
 // Log implements participant.Host.

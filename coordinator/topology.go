@@ -47,10 +47,12 @@ func (n *Node) ApplyTopology(d *topology.Topology, replicas Replicas) bool {
 		if assigned := d.Assignments[i]; assigned.Primary != d.Self && (first || before.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
-			if n.o.RecoverShard != nil && d.Self == 0 && migrate.OutcomeOf(before.Assignments[i], assigned) != migrate.Committed {
+			if n.o.RecoverShard != nil && d.Self == 0 &&
+				migrate.OutcomeOf(before.Assignments[i], assigned) != migrate.Committed {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
-			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil && assigned.PromotedFrom == d.LocalMember().IncarnationID
+			handed := !first && before.IsLocal(i) && assigned.FromSwitchover() && d.LocalMember() != nil &&
+				assigned.PromotedFrom == d.LocalMember().IncarnationID
 			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed, replicas) }))
 		}
 	}
@@ -137,7 +139,8 @@ func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 	case recovered.Data != nil:
 		e.Adopt(recovered.Data, from, time.Now().UnixMilli())
 		if err := recovered.Txns.RestoreShard(h.Index, e); err != nil {
-			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index, "error", err)
+			n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
+				"error", err)
 			return
 		}
 	case a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) && e.ImportComplete():

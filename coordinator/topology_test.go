@@ -23,7 +23,9 @@ func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
 	r := &topologyRig{rig: newRig(t, 1)}
 	r.d = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
+		Members: []topology.Member{
+			{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
+		},
 	}
 	r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{p} })
 	return r
@@ -51,7 +53,8 @@ func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
 	r.t.Helper()
 	r.on(0, func(e *engine.Engine) {
 		if e.Closed() == open || open && (e.Epoch() != epoch || e.KS.Len(0) != keys) {
-			r.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys", e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
+			r.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys",
+				e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
 		}
 	})
 	if primary := r.node.Env.Shards[0].RemotePrimary(); open != (primary == 0) {
@@ -129,7 +132,9 @@ func TestShardOpensAfterMove(t *testing.T) {
 		{"partial", all[:len(all)-1], func(d *topology.Topology) {}, false, 0},
 		{"nothing", nil, func(d *topology.Topology) {}, false, 0},
 		{"another move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
-		{"lost and possibly written after the move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"lost and possibly written after the move", all, func(d *topology.Topology) {
+			d.Assignments[0].SourceMoveID = 0
+		}, true, 0},
 		{"lost with nothing imported", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -222,8 +227,9 @@ func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
 	r := &topologyRig{rig: newLoggingRig(t, 1, log)}
 	r.d = topology.Topology{
-		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
-		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
+		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
+		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
+		Members:     []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
 	}
 	set := func(field int) uint64 {
 		before := log.Last()

@@ -16,7 +16,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-var accountingRounds = flag.Int("accounting-rounds", 1, "how many random shapes TestAccountingMatchesAllocations tries per type")
+var accountingRounds = flag.Int("accounting-rounds", 1,
+	"how many random shapes TestAccountingMatchesAllocations tries per type")
 
 // allocated returns the bytes that the process has actually allocated: live objects on the Go heap, plus the pages and
 // extents that the pools have handed out. It uses none of the counters on which maxmemory is based.
@@ -103,7 +104,8 @@ var shapes = []shape{
 	{"pending entries", 1, 8, 1000, func(key string, i, size int) [][]string {
 		id := fmt.Sprint(i+1, "-0")
 		return [][]string{
-			entry(key, i, size), createGroup(key, "g"), {"XCLAIM", key, "g", fmt.Sprint("c", i%7), "0", id, "FORCE", "JUSTID"},
+			entry(key, i, size), createGroup(key, "g"),
+			{"XCLAIM", key, "g", fmt.Sprint("c", i%7), "0", id, "FORCE", "JUSTID"},
 		}
 	}},
 }

@@ -164,7 +164,8 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 			if got, maxUsed := n.used(), int64(limit+largest+2<<10); got > maxUsed {
 				t.Fatalf("step %d: %d bytes in use, which exceeds the limit", i, got)
 			}
-			if got := n.memory.Used(); got < n.used()-int64(len(n.shards))*64 || got > n.used()+int64(len(n.shards))*64 {
+			if got := n.memory.Used(); got < n.used()-int64(len(n.shards))*64 ||
+				got > n.used()+int64(len(n.shards))*64 {
 				t.Fatalf("step %d: %d bytes in use, but %d accounted for", i, n.used(), got)
 			}
 		}
@@ -177,7 +178,8 @@ func TestMaxMemoryIsEnforced(t *testing.T) {
 		if remaining < len(persistent) && (policy == keyspace.NoEviction || policy >= keyspace.VolatileLRU) {
 			t.Fatalf("%v: only %d of %d keys without an expiry remain", policy, remaining, len(persistent))
 		}
-		if policy == keyspace.NoEviction && n.evicted() > 0 || refused > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
+		if policy == keyspace.NoEviction && n.evicted() > 0 ||
+			refused > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
 			t.Fatalf("%v: %d keys evicted, %d writes rejected", policy, n.evicted(), refused)
 		}
 		if n.events["evicted"] != n.evicted() {

@@ -14,12 +14,15 @@ var elements = flag.Int("elements", 100_000, "size of the largest values that Be
 
 // growthCommands lists commands whose cost must grow at most logarithmically with the size of the value. N stands for
 // one of the value's elements. Whatever one command in a sequence adds, the next one removes.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 var growthCommands = map[string]string{
 	"string": `GETRANGE string N N|SETRANGE string N x|GETBIT string N|SETBIT string N 1|BITFIELD string GET u8 N|BITFIELD_RO string GET u8 N|STRLEN string
 GET key:N|SET key:N 1|SET key:N 1 EX 100|GETSET key:N 1|GETEX key:N EX 100|INCR key:N|DECR key:N|INCRBY key:N 2|DECRBY key:N 2|INCRBYFLOAT key:N 2
 APPEND key:N x|SETEX key:N 100 1|PSETEX key:N 100000 1|SETNX key:N 1|SET new 1;GETDEL new|EXPIRE key:N 100|PEXPIRE key:N 100000|EXPIREAT key:N 9999999999
 PEXPIREAT key:N 9999999999999|EXPIRETIME key:N|PEXPIRETIME key:N|TTL key:N|PTTL key:N|PERSIST key:N|TYPE key:N|OBJECT ENCODING key:N`,
-	"list": `LLEN list|LPUSH list x;LPOP list|RPUSH list x;RPOP list|LPUSHX list x;RPOP list|RPUSHX list x;LPOP list|LRANGE list 0 9|LRANGE list -10 -1`,
+	"list": `LLEN list|LPUSH list x;LPOP list|RPUSH list x;RPOP list|LPUSHX list x;RPOP list|RPUSHX list x;LPOP ` +
+		`list|LRANGE list 0 9|LRANGE list -10 -1`,
 	"hash": `HGET hash f:N|HSET hash f:N 1|HSET hash new 1;HDEL hash new|HSETNX hash f:N 1|HEXISTS hash f:N|HINCRBY hash f:N 1|HINCRBYFLOAT hash f:N 1
 HLEN hash|HSTRLEN hash f:N|HMGET hash f:N f:N|HRANDFIELD hash|HSCAN hash 0`,
 	"set": `SISMEMBER set m:N|SADD set m:N|SADD set new;SREM set new|SCARD set|SMISMEMBER set m:N m:N|SRANDMEMBER set|SADD set new;SPOP set|SSCAN set 0
@@ -77,7 +80,9 @@ func BenchmarkGrowth(b *testing.B) {
 		for n := 1000; n <= *elements; n *= 100 {
 			h := newPlain(b)
 			fill(h, kind, n)
-			for _, line := range strings.FieldsFunc(growthCommands[kind], func(r rune) bool { return r == '|' || r == '\n' }) {
+			for _, line := range strings.FieldsFunc(growthCommands[kind], func(r rune) bool {
+				return r == '|' || r == '\n'
+			}) {
 				b.Run(fmt.Sprintf("%s/elements=%d", strings.ReplaceAll(line, " ", "_"), n), func(b *testing.B) {
 					lines := instances(line, n)
 					for i := 0; b.Loop(); i++ {
@@ -104,7 +109,8 @@ func instances(line string, n int) (all [][][][]byte) {
 			for _, w := range strings.Fields(one) {
 				if w == "E" {
 					w = fmt.Sprint(n)
-				} else if name, rest, found := strings.Cut(w, "N"); found && (rest == "" || rest == "-1") && strings.ToUpper(name) != name || w == "N" || w == "N-1" {
+				} else if name, rest, found := strings.Cut(w, "N"); found && (rest == "" || rest == "-1") &&
+					strings.ToUpper(name) != name || w == "N" || w == "N-1" {
 					w = name + element + rest
 				}
 				args = append(args, []byte(w))

@@ -14,8 +14,8 @@ import (
 // Handle is how other components on this node reach a shard actor. It is safe for concurrent use.
 //
 // The invariant is that the shard's engine runs only on the goroutine that holds the shard's mailbox lock. Send, Call,
-// RunOrSend, TryRun and TryTask take care of the lock themselves. A caller on the hot path instead takes it with TryLock
-// or TryLockSpin, runs any number of commands with Execute, and releases it with Unlock.
+// RunOrSend, TryRun and TryTask take care of the lock themselves. A caller on the hot path instead takes it with
+// TryLock or TryLockSpin, runs any number of commands with Execute, and releases it with Unlock.
 type Handle struct {
 	Index int // the shard's number
 

@@ -245,7 +245,8 @@ func (v *evictor) pickShard() int {
 	}
 	v.drawsLeft--
 	at := int64(v.random() >> 1 % uint64(max(v.cumulativeKeys[len(v.cumulativeKeys)-1], 1)))
-	return min(sort.Search(len(v.cumulativeKeys), func(i int) bool { return v.cumulativeKeys[i] > at }), len(v.shards)-1)
+	return min(sort.Search(len(v.cumulativeKeys), func(i int) bool { return v.cumulativeKeys[i] > at }),
+		len(v.shards)-1)
 }
 
 // visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
@@ -294,7 +295,9 @@ func (v *evictor) evict(e *engine.Engine) {
 func (v *evictor) sampleAllShards() bool {
 	v.SetNothingToEvict()
 	for i, h := range v.shards {
-		if !v.visit(i, func(e *engine.Engine) { v.progressed = e.SampleForEviction(i, &v.pool, v.random) }, fullPassLockAttempts) {
+		if !v.visit(i, func(e *engine.Engine) {
+			v.progressed = e.SampleForEviction(i, &v.pool, v.random)
+		}, fullPassLockAttempts) {
 			v.progressed = h.RemotePrimary() == 0 && h.Stats().Evictable.Load() > 0
 		}
 		if v.progressed {

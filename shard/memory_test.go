@@ -60,7 +60,8 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 				ks.Collect(1000)
 			}
 			if ks.Arena.Used() != 0 || ks.Arena.Resident() != 0 {
-				t.Errorf("%s: %d bytes still used and %d resident after a flush", c.line, ks.Arena.Used(), ks.Arena.Resident())
+				t.Errorf("%s: %d bytes still used and %d resident after a flush",
+					c.line, ks.Arena.Used(), ks.Arena.Resident())
 			}
 		}
 	}
@@ -74,11 +75,15 @@ func TestCollectionsDoNotLeak(t *testing.T) {
 		h := enginetest.New(outer, shard.Commands())
 		h.Config.HashMaxEntries, h.Config.SetMaxIntset, h.Config.ZSetMaxEntries, h.Config.ListMaxSize = 5, 5, 5, 9
 		lines := []string{
-			"HSET %s %s %s", "HDEL %s %s %s", "SADD %s %s %s", "SREM %s %s %s", "RPUSH %s %s %s", "LPUSH %s %s %s", "LPOP %s",
-			"LREM %s 0 %s", "LSET %s 0 %s", "LTRIM %s 1 3", "ZADD %s 1 %s 2 %s", "ZREM %s %s %s", "SET %s %s", "~drop %s del",
+			"HSET %s %s %s", "HDEL %s %s %s", "SADD %s %s %s", "SREM %s %s %s", "RPUSH %s %s %s", "LPUSH %s %s %s",
+			"LPOP %s",
+			"LREM %s 0 %s", "LSET %s 0 %s", "LTRIM %s 1 3", "ZADD %s 1 %s 2 %s", "ZREM %s %s %s", "SET %s %s",
+			"~drop %s del",
 			"PEXPIRE %s 100000", "PERSIST %s", "SPOP %s 2", "ZPOPMIN %s", "HINCRBY %s %s 7",
 		}
-		word := rapid.SampledFrom([]string{"a", "b", "1", "-70000", "9000000000", "c", strings.Repeat("w", 70), strings.Repeat("x", 5000)})
+		word := rapid.SampledFrom([]string{
+			"a", "b", "1", "-70000", "9000000000", "c", strings.Repeat("w", 70), strings.Repeat("x", 5000),
+		})
 		run := func(n int) {
 			for range n {
 				args := strings.Fields(rapid.SampledFrom(lines).Draw(t, "line"))

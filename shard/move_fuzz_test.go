@@ -85,7 +85,9 @@ func readAll(h *enginetest.Harness) {
 	for db := range 3 {
 		h.DB = db
 		key := h.DoArgs("~randomkey")
-		for _, command := range []string{"SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "SPOP", "ZPOPMIN", "LPOP", "GETDEL"} {
+		for _, command := range []string{
+			"SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "SPOP", "ZPOPMIN", "LPOP", "GETDEL",
+		} {
 			if len(key) > 4 {
 				h.DoArgs(command, key[4:])
 			}

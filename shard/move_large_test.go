@@ -72,7 +72,8 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 			return pairs("RPUSH", from, to, func(i int) []string { return []string{at(i)} })
 		}, func(m *mover, i int) []string {
 			return [][]string{
-				{"LPUSH", "big", at(i)}, {"LPUSH", "big", at(i)}, {"RPOP", "big"}, {"LSET", "big", fmt.Sprint(m.rand.Intn(100)), "set"},
+				{"LPUSH", "big", at(i)}, {"LPUSH", "big", at(i)}, {"RPOP", "big"},
+				{"LSET", "big", fmt.Sprint(m.rand.Intn(100)), "set"},
 			}[i%4]
 		}, 3},
 		{"string", func(from, to int) []string {
@@ -147,7 +148,8 @@ func TestMoveOfHotLargeValue(t *testing.T) {
 		"long name":    {[]string{"HSET", "big", long, "1", "g", "1"}, []string{"HINCRBY", "big", "n" + long, "1"}},
 		"torn list":    {[]string{"RPUSH", "big", long, "a"}, []string{"LSET", "big", "0", long + "x"}},
 		"long item":    {[]string{"RPUSH", "big", "a", long}, []string{"LSET", "big", "1", long + "x"}},
-		"listpack":     {[]string{"HSET", "flat", "f", long[:60_000], "g", long[:60_000]}, []string{"HINCRBY", "flat", "n", "1"}},
+		"listpack": {[]string{"HSET", "flat", "f", long[:60_000], "g", long[:60_000]},
+			[]string{"HINCRBY", "flat", "n", "1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, rounds := range []int{3, 5, 7, 9, 11, 13, 15, 17, 200} {
@@ -390,7 +392,8 @@ func TestMoveOfLargeValues(t *testing.T) {
 				m := newMover(t, seed)
 				if name == "string" {
 					m.do([]string{"SET", "k", strings.Repeat("x", 200_000)})
-				} else if command := map[string]string{"list": "RPUSH", "hash": "HSET", "set": "SADD", "zset": "ZADD"}[name]; true {
+				} else if command := map[string]string{"list": "RPUSH", "hash": "HSET", "set": "SADD",
+					"zset": "ZADD"}[name]; true {
 					fill := []string{command, "k"}
 					for i := range 4000 {
 						if name == "zset" || name == "hash" {
@@ -437,7 +440,8 @@ func TestChunksOutOfOrder(t *testing.T) {
 	for _, c := range []struct {
 		chunk []byte
 		want  error
-	}{{second, engine.ErrGap}, {other, engine.ErrOtherMove}, {first, nil}, {first, nil}, {second, nil}, {first, nil}, {second, nil}} {
+	}{{second, engine.ErrGap}, {other, engine.ErrOtherMove}, {first, nil}, {first, nil}, {second, nil}, {first, nil},
+		{second, nil}} {
 		if err := e.ImportChunk(c.chunk); !errors.Is(err, c.want) {
 			t.Fatalf("got %v, want %v", err, c.want)
 		}

@@ -148,7 +148,9 @@ func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	m.do(pairs("HSET", 0, 20_000, func(i int) []string { return []string{fmt.Sprint("f", i), "value"} }))
 	begin := func() {
 		m.sagas++
-		task := &engine.Task{Saga: m.sagas, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {}}
+		task := &engine.Task{
+			Saga: m.sagas, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {},
+		}
 		for _, key := range keys {
 			info, args, at := m.resolve([]string{"HINCRBY", key, "n", "1"})
 			task.Steps = append(task.Steps, engine.SagaStep{Cmd: info, Key: at, Args: args})

@@ -273,7 +273,9 @@ func (m *mover) listEdit(key string) []string {
 	case 0:
 		return []string{"LSET", key, i, m.text()}
 	case 1:
-		return []string{"LINSERT", key, m.pick("BEFORE", "AFTER"), fmt.Sprint("element number ", m.rand.Intn(3000)), m.text()}
+		return []string{
+			"LINSERT", key, m.pick("BEFORE", "AFTER"), fmt.Sprint("element number ", m.rand.Intn(3000)), m.text(),
+		}
 	case 2:
 		return []string{"LREM", key, fmt.Sprint(m.rand.Intn(5) - 2), fmt.Sprint("element number ", m.rand.Intn(3000))}
 	case 3:
@@ -383,7 +385,9 @@ func (m *mover) beginSaga() {
 	}
 	m.sagas++
 	s := &liveSaga{id: m.sagas}
-	t := &engine.Task{Saga: s.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(t *engine.Task) { s.ran = t.Result == engine.Ran }}
+	t := &engine.Task{Saga: s.id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(t *engine.Task) {
+		s.ran = t.Result == engine.Ran
+	}}
 	for range 1 + m.rand.Intn(3) {
 		line := m.line()
 		if m.rand.Intn(10) == 0 {

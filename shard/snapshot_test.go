@@ -50,18 +50,19 @@ func TestSnapshotDuringWrites(t *testing.T) {
 		}
 		return in.Apply(ops)
 	}
-	err = s.Snapshot(t.Context(), shard.SnapshotOptions{Write: apply, OnConsistent: func(_ *engine.Engine, rest []byte, at shard.SnapshotPoint) {
-		if err := in.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
-			t.Error(err, at)
-		}
-		log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
-			if err := changelog.Each(records, func(r *changelog.Record) error {
-				return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
-			}); err != nil {
-				t.Error(err)
+	err = s.Snapshot(t.Context(),
+		shard.SnapshotOptions{Write: apply, OnConsistent: func(_ *engine.Engine, rest []byte, at shard.SnapshotPoint) {
+			if err := in.Apply(rest); err != nil || at.Position != log.Last() || at.LogNeededFrom != at.Position {
+				t.Error(err, at)
 			}
-		})
-	}})
+			log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
+				if err := changelog.Each(records, func(r *changelog.Record) error {
+					return r.Parts(func(p *changelog.Part) error { return in.Apply(p.Operations) })
+				}); err != nil {
+					t.Error(err)
+				}
+			})
+		}})
 	if err != nil || chunks < 5 {
 		t.Fatalf("%v after %d chunks", err, chunks)
 	}
@@ -72,7 +73,8 @@ func TestSnapshotDuringWrites(t *testing.T) {
 		t.Error(d)
 	}
 	failed := errors.New("disk full")
-	if err := s.Snapshot(t.Context(), shard.SnapshotOptions{Write: func([]byte) error { return failed }}); err != failed {
+	if err := s.Snapshot(t.Context(),
+		shard.SnapshotOptions{Write: func([]byte) error { return failed }}); err != failed {
 		t.Error(err)
 	}
 }

@@ -94,10 +94,13 @@ func (a *admission) check(m *Member, learned string) error {
 	case m.Isolated:
 		return &Refusal{fmt.Sprintf("node %s at %s was started with --isolated", m.Name, m.GossipAddr())}
 	case a.conf.Isolated:
-		return &Refusal{fmt.Sprintf("this node was started with --isolated and cannot join %s at %s", m.Name, m.GossipAddr())}
+		return &Refusal{
+			fmt.Sprintf("this node was started with --isolated and cannot join %s at %s", m.Name, m.GossipAddr()),
+		}
 	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
-		return &Refusal{fmt.Sprintf("node %s at %s belongs to cluster %s, but this node belongs to %s: clusters cannot be merged",
-			m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, expected))}
+		return &Refusal{
+			fmt.Sprintf("node %s at %s belongs to cluster %s, but this node belongs to %s: clusters cannot be merged",
+				m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, expected))}
 	}
 	return nil
 }

@@ -74,7 +74,8 @@ func TestIsolated(t *testing.T) {
 	b := start(t, c)
 	for _, pair := range [][2]*Membership{{a, b}, {b, a}} {
 		var refusal *Refusal
-		if err := pair[0].Join([]string{pair[1].addr()}); !errors.As(err, &refusal) || !strings.Contains(err.Error(), "--isolated") {
+		if err := pair[0].Join([]string{pair[1].addr()}); !errors.As(err, &refusal) ||
+			!strings.Contains(err.Error(), "--isolated") {
 			t.Errorf("%s joining %s: got %v, want a refusal", pair[0].conf.Name, pair[1].conf.Name, err)
 		}
 	}

@@ -169,7 +169,8 @@ func (l *portScanner) probe(port int, addr string) bool {
 	case errors.Is(err, nodeauth.ErrMismatch):
 		l.m.logs.logger.Warn("not joining local node", "address", addr, "reason", err)
 	default:
-		l.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr, "reason", err)
+		l.m.logs.logger.Info("ignoring discovery port: listener is not a node of this cluster", "address", addr,
+			"reason", err)
 	}
 	s.ignoredAt = time.Now()
 	return false

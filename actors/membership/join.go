@@ -197,7 +197,8 @@ func (m *Membership) candidates(addr string) []string {
 func (m *Membership) joinAny(addrs []string) (addr string, err error) {
 	for _, next := range addrs {
 		result := m.joinOne(next)
-		if _, refused := errors.AsType[*Refusal](result); result == nil || refused || errors.Is(result, nodeauth.ErrMismatch) {
+		if _, refused := errors.AsType[*Refusal](result); result == nil || refused ||
+			errors.Is(result, nodeauth.ErrMismatch) {
 			return next, result
 		}
 		if err == nil {

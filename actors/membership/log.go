@@ -32,9 +32,11 @@ const warnInterval = time.Second
 var badInputPhrases = []string{
 	"Decrypt packet failed", "missing message type byte", "not supported", "ailed to decode", "ailed to receive",
 	"Failed to read remote state", "Received invalid msgType", "invalid checksum", "unexpected double",
-	"unacceptable label", "cannot decode label", "label header cannot be empty", "UDP packet too short", "truncated messages",
+	"unacceptable label", "cannot decode label", "label header cannot be empty", "UDP packet too short",
+	"truncated messages",
 	"Failed to decompress", "Too many pending", "handler queue full", "protocol version", "Vsn is not present",
-	"Error decoding", "bad type prefix", "Remote state is zero bytes", "message of unknown type", "received invalid msgType",
+	"Error decoding", "bad type prefix", "Remote state is zero bytes", "message of unknown type",
+	"received invalid msgType",
 	"Got ping for unexpected node", "Unhandled internal query",
 }
 

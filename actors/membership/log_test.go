@@ -42,21 +42,26 @@ func TestLogAdapter(t *testing.T) {
 }
 
 func TestParseMember(t *testing.T) {
-	c := Config{Name: "a", Cluster: "blue", ID: id("a"), Incarnation: 1 << 63, ClientPort: 1, ActorPort: 2, PeerPort: 65535, Zone: "n"}
+	c := Config{Name: "a", Cluster: "blue", ID: id("a"), Incarnation: 1 << 63, ClientPort: 1, ActorPort: 2,
+		PeerPort: 65535, Zone: "n"}
 	good := func() serf.Member {
-		return serf.Member{Name: "a", Addr: net.IPv4(10, 0, 0, 1), Port: 7946, Tags: c.tags(id("b"), Recovery{2, id("e")}), Status: serf.StatusLeaving}
+		return serf.Member{Name: "a", Addr: net.IPv4(10, 0, 0, 1), Port: 7946,
+			Tags: c.tags(id("b"), Recovery{2, id("e")}), Status: serf.StatusLeaving}
 	}
 	s := good()
 	m, err := parseMember(&s)
-	want := Member{Name: "a", ID: id("a"), Addr: "10.0.0.1", GossipPort: 7946, ClientPort: 1, ActorPort: 2, PeerPort: 65535,
-		Zone: "n", Cluster: "blue", ClusterID: id("b"), Incarnation: 1 << 63,
+	want := Member{Name: "a", ID: id("a"), Addr: "10.0.0.1", GossipPort: 7946, ClientPort: 1, ActorPort: 2,
+		PeerPort: 65535,
+		Zone:     "n", Cluster: "blue", ClusterID: id("b"), Incarnation: 1 << 63,
 		Recovery: Recovery{2, id("e")}}
 	if err != nil || m != want {
 		t.Errorf("%+v, %v", m, err)
 	}
 	for tag, values := range map[string][]string{
-		tagVersion: {"", "1", "3"}, tagCluster: {"", "a b", strings.Repeat("x", 65)}, tagClusterID: {"1", id("g"), id("A")},
-		tagID: {"", "abc"}, tagIncarnation: {"", "-1", "zzzzzzzzzzzzzz"}, tagPorts: {"", "1,2", "1,2,65536", "1,2,-3", "1,2,3,4"}, tagZone: {"/"},
+		tagVersion: {"", "1", "3"}, tagCluster: {"", "a b", strings.Repeat("x", 65)},
+		tagClusterID: {"1", id("g"), id("A")},
+		tagID:        {"", "abc"}, tagIncarnation: {"", "-1", "zzzzzzzzzzzzzz"},
+		tagPorts: {"", "1,2", "1,2,65536", "1,2,-3", "1,2,3,4"}, tagZone: {"/"},
 		tagRecovery: {"1", "0," + id("e"), "-1," + id("e"), "1,x", "x," + id("e")},
 	} {
 		for _, value := range values {
@@ -72,7 +77,8 @@ func TestParseMember(t *testing.T) {
 	if _, err := parseMember(&s); err == nil {
 		t.Error("accepted a name with a slash")
 	}
-	c.Cluster, c.Zone, c.Incarnation, c.Isolated = strings.Repeat("c", maxNameLength), strings.Repeat("z", maxNameLength), 1<<64-1, true
+	c.Cluster, c.Zone, c.Incarnation, c.Isolated =
+		strings.Repeat("c", maxNameLength), strings.Repeat("z", maxNameLength), 1<<64-1, true
 	c.ClientPort, c.ActorPort = 65535, 65535
 	size := 0
 	for k, v := range c.tags(id("b"), Recovery{1<<31 - 1, id("e")}) {
@@ -97,7 +103,9 @@ func TestConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, invalidate := range map[string]func(*Config){
-		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) { c.Cluster = "" }, "zone": func(c *Config) { c.Zone = " " },
+		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) {
+			c.Cluster = ""
+		}, "zone": func(c *Config) { c.Zone = " " },
 		"identity": func(c *Config) { c.ID = "1" }, "cluster's identity": func(c *Config) { c.ClusterID = "1" },
 		"port":    func(c *Config) { c.Port = 70000 },
 		"address": func(c *Config) { c.Bind = "no.such.host.invalid" },

@@ -99,9 +99,11 @@ func (c *Config) tags(clusterID string, r Recovery) map[string]string {
 func parseMember(s *serf.Member) (Member, error) {
 	t := s.Tags
 	m := Member{Name: s.Name, Addr: s.Addr.String(), GossipPort: int(s.Port), ID: t[tagID], Zone: t[tagZone],
-		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "", Witness: t[tagWitness] != ""}
+		Cluster: t[tagCluster], ClusterID: t[tagClusterID], Isolated: t[tagIsolated] != "",
+		Witness: t[tagWitness] != ""}
 	bad := func(what string) (Member, error) {
-		return Member{}, fmt.Errorf("node %.*q at %s is not a compatible Troupe node: %s", maxNameLength, m.Name, m.GossipAddr(), what)
+		return Member{}, fmt.Errorf("node %.*q at %s is not a compatible Troupe node: %s",
+			maxNameLength, m.Name, m.GossipAddr(), what)
 	}
 	switch {
 	case t[tagVersion] != wireVersion:

@@ -258,7 +258,8 @@ func (m *Membership) logChanges(last, current []Member) {
 	}
 	for _, member := range current {
 		before, known := previous[member.Name]
-		if member.ID == m.conf.ID || known && before.Status == member.Status && before.Incarnation == member.Incarnation {
+		if member.ID == m.conf.ID ||
+			known && before.Status == member.Status && before.Incarnation == member.Incarnation {
 			continue
 		}
 		m.logs.logger.LogAttrs(m.ctx, slog.LevelInfo, "member", slog.String("name", member.Name),

@@ -291,7 +291,9 @@ func TestNameConflict(t *testing.T) {
 	c.ID, c.Logger = id("e"), output.logger()
 	second := start(t, c)
 	join(t, second, a)
-	eventually(t, "the conflict is logged", func() bool { return strings.Contains(output.String(), "node name conflict") })
+	eventually(t, "the conflict is logged", func() bool {
+		return strings.Contains(output.String(), "node name conflict")
+	})
 	for range 10 {
 		if got := sees(a, "b"); got != alive(first) {
 			t.Fatalf("a sees b as %s", got)
@@ -348,7 +350,8 @@ func TestJoinLoopWaits(t *testing.T) {
 	}
 	awaitView(t, b, "a", alive(a))
 	cancel()
-	if err := a.JoinLoop(ctx, []string{"127.0.0.1:1"}); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrNoNode) {
+	if err := a.JoinLoop(ctx, []string{"127.0.0.1:1"}); !errors.Is(err, context.Canceled) ||
+		!errors.Is(err, ErrNoNode) {
 		t.Errorf("cancelled JoinLoop: %v", err)
 	}
 }

@@ -35,7 +35,9 @@ type transport struct {
 }
 
 func newTransport(c *Config, port int, logger *log.Logger, r *logAdapter) (*transport, error) {
-	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger})
+	inner, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+		BindAddrs: []string{c.Bind}, BindPort: port, Logger: logger,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -178,7 +178,8 @@ func TestNodesThatStartTogetherAgree(t *testing.T) {
 	if info, err := os.Stat(secrets[0].file); err != nil || info.Mode() != 0o600 || len(files) != 1 {
 		t.Errorf("got files %v, %v; want one file with mode 0600", files, err)
 	}
-	if text := fmt.Sprintf("%v %+v %v", secrets[0], secrets[0], secrets[0].Mismatch()); strings.Contains(text, secrets[0].value) {
+	if text := fmt.Sprintf("%v %+v %v", secrets[0], secrets[0], secrets[0].Mismatch()); strings.Contains(text,
+		secrets[0].value) {
 		t.Errorf("formatted output reveals the secret: %s", text)
 	}
 }

@@ -51,7 +51,8 @@ func Generate() string { return rand.Text() + rand.Text() }
 func Parse(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	if len(text) < minSecretLength || len(text) > maxSecretLength {
-		return Secret{}, fmt.Errorf("the cluster secret must be %d to %d characters long; generate one with `openssl rand -base64 32`", minSecretLength, maxSecretLength)
+		return Secret{}, fmt.Errorf("the cluster secret must be %d to %d characters long; generate one with `openssl "+
+			"rand -base64 32`", minSecretLength, maxSecretLength)
 	}
 	return Secret{value: text}, nil
 }
@@ -83,7 +84,9 @@ var ErrMismatch = errors.New("the cluster secrets differ")
 // Mismatch returns ErrMismatch wrapped with instructions for resolving it.
 func (s Secret) Mismatch() error {
 	if s.file == "" {
-		return fmt.Errorf("%w: to form one cluster, start all nodes with the same --cluster-secret, or copy a member's secret file (by default ~/.troupe/%s) and pass it with --cluster-secret-file", ErrMismatch, FileName)
+		return fmt.Errorf("%w: to form one cluster, start all nodes with the same --cluster-secret, or copy a "+
+			"member's secret file (by default ~/.troupe/%s) and pass it with --cluster-secret-file", ErrMismatch,
+			FileName)
 	}
 	return fmt.Errorf("%w: this node uses %s; to form one cluster, copy that file from a member to the joining node",
 		ErrMismatch, s.file)
@@ -148,14 +151,16 @@ func Default(home, dataDir string) (Secret, error) {
 			return readOwnFile(inDataDir)
 		}
 	}
-	return Secret{}, fmt.Errorf("cannot create a cluster secret (%w): specify --cluster-secret-file, a writable --dir to store it in, or --isolated", err)
+	return Secret{}, fmt.Errorf("cannot create a cluster secret (%w): specify --cluster-secret-file, a writable "+
+		"--dir to store it in, or --isolated", err)
 }
 
 // readOwnFile is like ReadFile, but also checks the file's owner. It is used for paths that the operator did not
 // specify, where another user could have planted the file.
 func readOwnFile(path string) (Secret, error) {
 	if info, err := os.Stat(path); err == nil && ownerOf(info) != os.Geteuid() && ownerOf(info) != 0 {
-		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: change its owner, or specify it with --cluster-secret-file", path)
+		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: change its owner, or specify it "+
+			"with --cluster-secret-file", path)
 	}
 	return ReadFile(path)
 }

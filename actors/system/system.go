@@ -38,7 +38,9 @@ func (h warnHandler) WithGroup(name string) slog.Handler {
 type StopFailed struct{}
 
 // HandleFailure implements actor.SupervisorStrategy.
-func (StopFailed) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, _, _ any) {
+func (StopFailed) HandleFailure(
+	_ *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, _, _ any,
+) {
 	supervisor.StopChildren(child)
 }
 

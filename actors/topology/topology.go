@@ -334,7 +334,8 @@ func (d *Topology) InSyncReplicas(n MemberNumber) (all []*Member) {
 	}
 	for _, c := range m.InSync {
 		lacks := func(a Assignment) bool { return a.Primary == n && !a.ReplicatedOn(c.IncarnationID) }
-		if replica := d.Member(c.Member); replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
+		if replica := d.Member(c.Member); replica != nil && replica.IncarnationID == c.IncarnationID &&
+			replica.State != Down && !slices.ContainsFunc(d.Assignments, lacks) {
 			all = append(all, replica)
 		}
 	}
@@ -378,7 +379,8 @@ func (d *Topology) IsLocal(shard int) bool { return d.Assignments[shard].Primary
 
 // SingleNode returns the topology of a standalone node that is the primary of every shard.
 func SingleNode(slots *Slots) *Topology {
-	d := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}}, Assignments: make([]Assignment, slots.Shards())}
+	d := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}},
+		Assignments: make([]Assignment, slots.Shards())}
 	for i := range d.Assignments {
 		d.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
 	}

@@ -74,10 +74,14 @@ func TestCanFailOver(t *testing.T) {
 		{"replica is down", func(d *Topology) { d.Members[1].State = Down }, false},
 		{"replica is leaving", func(d *Topology) { d.Members[1].State = Leaving }, true},
 		{"replica lacks a shard", func(d *Topology) { d.Assignments[1].UnderReplicated = true }, false},
-		{"another member's shard is under-replicated", func(d *Topology) { d.Assignments[0].UnderReplicated = true }, true},
+		{"another member's shard is under-replicated", func(d *Topology) {
+			d.Assignments[0].UnderReplicated = true
+		}, true},
 	} {
 		d := &Topology{
-			Slots: EvenSlots(2), Members: []Member{{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5}},
+			Slots: EvenSlots(2), Members: []Member{
+				{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5},
+			},
 			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
 		}
 		d.Members[0].InSync[0] = Replica{2, 5}

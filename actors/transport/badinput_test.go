@@ -151,8 +151,11 @@ func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_
 }
 
 func connectRequest() *remote.RemoteMessage {
-	return &remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
-		ConnectionType: &remote.ConnectRequest_ServerConnection{ServerConnection: &remote.ServerConnection{SystemId: "x", Address: "x:1"}}}}}
+	return &remote.RemoteMessage{
+		MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
+			ConnectionType: &remote.ConnectRequest_ServerConnection{
+				ServerConnection: &remote.ServerConnection{SystemId: "x", Address: "x:1"},
+			}}}}
 }
 
 // batch returns a valid batch with one envelope, after applying change to it.
@@ -207,11 +210,19 @@ func TestInvalidBatches(t *testing.T) {
 		"another serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 1 },
 		"unknown serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 99 },
 		"sender index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Sender = 3 },
-		"a sender":                  func(b *remote.MessageBatch) { b.Senders = []*actor.PID{{Address: "x:1", Id: "x"}} },
-		"a header":                  func(b *remote.MessageBatch) { b.Envelopes[0].MessageHeader = &remote.MessageHeader{} },
-		"malformed envelope":        func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0xff, 0xff} },
-		"invalid UTF-8":             func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0x0a, 1, 0xff} },
-		"oversized frame":           func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = make([]byte, maxFrame+1) },
+		"a sender": func(b *remote.MessageBatch) {
+			b.Senders = []*actor.PID{{Address: "x:1", Id: "x"}}
+		},
+		"a header": func(b *remote.MessageBatch) {
+			b.Envelopes[0].MessageHeader = &remote.MessageHeader{}
+		},
+		"malformed envelope": func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0xff, 0xff} },
+		"invalid UTF-8": func(b *remote.MessageBatch) {
+			b.Envelopes[0].MessageData = []byte{0x0a, 1, 0xff}
+		},
+		"oversized frame": func(b *remote.MessageBatch) {
+			b.Envelopes[0].MessageData = make([]byte, maxFrame+1)
+		},
 	}
 	for name, change := range wrong {
 		before := b.Refused()
@@ -226,7 +237,8 @@ func TestInvalidBatches(t *testing.T) {
 		}
 		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 	}
-	if got, err := b.system.Root.RequestFuture(shard, "are you there", 20*time.Second).Result(); err != nil || got != "alive" {
+	if got, err := b.system.Root.RequestFuture(shard, "are you there", 20*time.Second).Result(); err != nil ||
+		got != "alive" {
 		t.Errorf("the other actor: %v, %v", got, err)
 	}
 	if len(b.notes) != 0 {
@@ -242,10 +254,14 @@ func TestInvalidStreams(t *testing.T) {
 	for name, messages := range map[string][]*remote.RemoteMessage{
 		"no connect request":   {batch(t, envelope(), nil)},
 		"two connect requests": {connectRequest(), connectRequest()},
-		"a farewell":           {connectRequest(), {MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
-		"nothing":              {{}},
-		"a client's greeting": {{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
-			ConnectionType: &remote.ConnectRequest_ClientConnection{ClientConnection: &remote.ClientConnection{}}}}}},
+		"a farewell": {connectRequest(),
+			{MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
+		"nothing": {{}},
+		"a client's greeting": {
+			{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
+				ConnectionType: &remote.ConnectRequest_ClientConnection{
+					ClientConnection: &remote.ClientConnection{},
+				}}}}},
 	} {
 		before := b.Refused()
 		_, stream := hostile(t, b.Addr())
@@ -355,7 +371,8 @@ func TestInvalidPeers(t *testing.T) {
 			}
 		}()
 		for range 3 {
-			if _, err := a.Request(testContext(t), l.Addr().String(), kindEcho, nil); err == nil || err == context.DeadlineExceeded {
+			if _, err := a.Request(testContext(t), l.Addr().String(), kindEcho, nil); err == nil ||
+				err == context.DeadlineExceeded {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

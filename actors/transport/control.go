@@ -81,7 +81,8 @@ func (t *Transport) admit(e *troupev1.Envelope) error {
 	if own := t.config.ClusterID(); own != "" && own != e.ClusterId {
 		exempt := e.ClusterId == "" && (e.Reply || Kind(e.Kind)&(Joining|Foreign) != 0)
 		if !exempt {
-			err := fmt.Errorf("%w: this node belongs to cluster %s, but node %s belongs to %q", errWrongCluster, own, e.FromId, e.ClusterId)
+			err := fmt.Errorf("%w: this node belongs to cluster %s, but node %s belongs to %q",
+				errWrongCluster, own, e.FromId, e.ClusterId)
 			t.replyError(e, err)
 			return err
 		}
@@ -106,7 +107,8 @@ func (t *Transport) handle(from From, e *troupev1.Envelope) {
 func (t *Transport) recoverHandler(kind uint32) {
 	if r := recover(); r != nil {
 		t.panics.Add(1)
-		t.config.Logger.Error("control message handler panicked", "kind", kind, "panic", r, "stack", string(debug.Stack()))
+		t.config.Logger.Error("control message handler panicked", "kind", kind, "panic", r, "stack",
+			string(debug.Stack()))
 	}
 }
 

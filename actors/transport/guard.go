@@ -45,7 +45,9 @@ func newConnGuard(t *TLS, server *nodeauth.Server, refuse func(string, string, e
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (g *connGuard) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (g *connGuard) ClientHandshake(
+	ctx context.Context, authority string, conn net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	if g.tls != nil {
 		host, _, err := net.SplitHostPort(authority)
 		if err != nil {

@@ -28,9 +28,10 @@ func (t *Transport) serverOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(t.guard),
 		grpc.StreamInterceptor(t.serveStream),
-		grpc.UnaryInterceptor(func(ctx context.Context, _ any, _ *grpc.UnaryServerInfo, _ grpc.UnaryHandler) (any, error) {
-			return nil, t.refuseMethod(ctx)
-		}),
+		grpc.UnaryInterceptor(
+			func(ctx context.Context, _ any, _ *grpc.UnaryServerInfo, _ grpc.UnaryHandler) (any, error) {
+				return nil, t.refuseMethod(ctx)
+			}),
 		grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error { return t.refuseMethod(s.Context()) }),
 		grpc.MaxRecvMsgSize(maxFrame),
 		grpc.InitialWindowSize(receiveWindow),
@@ -38,8 +39,12 @@ func (t *Transport) serverOptions() []grpc.ServerOption {
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingInterval, Timeout: pingTimeout, MaxConnectionIdle: idleTimeout}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingInterval / 2, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{
+			Time: pingInterval, Timeout: pingTimeout, MaxConnectionIdle: idleTimeout,
+		}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime: pingInterval / 2, PermitWithoutStream: true,
+		}),
 	}
 }
 
@@ -56,7 +61,9 @@ func connectionOf(ctx context.Context) *admittedConn {
 
 // serveStream wraps Proto.Actor's stream reader, which trusts its input: an invalid index or type would otherwise crash
 // the process.
-func (t *Transport) serveStream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
+func (t *Transport) serveStream(
+	srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
+) (err error) {
 	conn := connectionOf(s.Context())
 	if info.FullMethod != receiveMethod {
 		return t.refuseMethod(s.Context())

@@ -62,7 +62,10 @@ func (t *Transport) dialOptions() []grpc.DialOption {
 }
 
 // openStream intercepts the stream that an endpoint opens when it starts.
-func (t *Transport) openStream(_ context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+func (t *Transport) openStream(
+	_ context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer,
+	options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
 	p, err := t.peer(cc.Target())
 	if err != nil {
 		panic(connectFailure{err})

@@ -52,7 +52,8 @@ type peer struct {
 // checkAddress returns an error unless addr is a valid host:port.
 func checkAddress(addr string) error {
 	host, port, err := net.SplitHostPort(addr)
-	if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 || host == "" || len(addr) > maxAddress {
+	if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 || host == "" ||
+		len(addr) > maxAddress {
 		return fmt.Errorf("invalid address %.300q: want host:port", addr)
 	}
 	return nil
@@ -228,7 +229,8 @@ func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
 	}
 	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
 	p.retryAt, p.lastErr = time.Now().Add(p.backoff), err
-	shouldLog := !p.unreachableSince.IsZero() && time.Since(p.unreachableSince) >= logUnreachableAfter && !p.down && !stopped
+	shouldLog := !p.unreachableSince.IsZero() && time.Since(p.unreachableSince) >= logUnreachableAfter && !p.down &&
+		!stopped
 	if shouldLog {
 		p.unreachableSince = time.Time{}
 	}

@@ -117,7 +117,9 @@ func (c *pendingRequests) fail(p *peer, err error) {
 // HandleRequest registers the handler for requests of the given kind. Each request runs on its own goroutine, up to
 // MaxRunning at a time. The handler must return when its context is done, which happens when the requester's deadline
 // passes. The first 1 KiB of an error's text is sent to the requester.
-func (t *Transport) HandleRequest(kind Kind, handler func(ctx context.Context, from From, payload []byte) ([]byte, error)) {
+func (t *Transport) HandleRequest(
+	kind Kind, handler func(ctx context.Context, from From, payload []byte) ([]byte, error),
+) {
 	t.handlers.mu.Lock()
 	defer t.handlers.mu.Unlock()
 	if t.handlers.requests == nil {
@@ -159,7 +161,9 @@ func (t *Transport) serve(from From, e *troupev1.Envelope) {
 
 var errPanicked = errors.New("request handler panicked")
 
-func (t *Transport) run(ctx context.Context, handler requestHandler, from From, e *troupev1.Envelope) (payload []byte, err error) {
+func (t *Transport) run(
+	ctx context.Context, handler requestHandler, from From, e *troupev1.Envelope,
+) (payload []byte, err error) {
 	err = errPanicked
 	defer t.recoverHandler(e.Kind)
 	payload, err = handler(ctx, from, e.Payload)

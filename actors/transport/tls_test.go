@@ -82,7 +82,9 @@ func TestMutualTLS(t *testing.T) {
 	if _, err := a.Request(testContext(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("certificate for another host: %v", err)
 	}
-	for _, junk := range []string{"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"} {
+	for _, junk := range []string{
+		"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+	} {
 		before := b.Refused()
 		c, err := net.Dial("tcp", b.Addr())
 		if err != nil {
@@ -106,7 +108,8 @@ func TestSecretIsRequired(t *testing.T) {
 		member := start(t, "a", func(c *Config) { c.TLS = certificate })
 		outsider := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
 		for _, pair := range [][2]*node{{outsider, member}, {member, outsider}} {
-			if _, err := pair[0].Request(testContext(t), pair[1].Addr(), kindJoining, nil); !errors.Is(err, ErrUnreachable) {
+			if _, err := pair[0].Request(testContext(t), pair[1].Addr(), kindJoining, nil); !errors.Is(err,
+				ErrUnreachable) {
 				t.Errorf("TLS %t: got %v, want ErrUnreachable", certificate != nil, err)
 			}
 			eventually(t, "the mismatch is logged", func() bool {
@@ -244,7 +247,8 @@ func TestNewCertificate(t *testing.T) {
 	roots.AppendCertsFromPEM(ca.Cert)
 	for _, host := range []string{"node.example", "192.0.2.7", "::1"} {
 		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-			if _, err := cert.Verify(x509.VerifyOptions{DNSName: host, Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
+			if _, err := cert.Verify(
+				x509.VerifyOptions{DNSName: host, Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
 				t.Errorf("%s: %v", host, err)
 			}
 		}

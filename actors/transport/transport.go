@@ -134,7 +134,8 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		startedAt:    time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.guard = newConnGuard(config.TLS, &nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
+	t.guard = newConnGuard(config.TLS,
+		&nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
 		t.refuse)
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}

@@ -94,7 +94,9 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 		}
 		return payload, nil
 	})
-	tr.HandleRequest(kindJoining, func(_ context.Context, _ From, payload []byte) ([]byte, error) { return payload, nil })
+	tr.HandleRequest(kindJoining, func(_ context.Context, _ From, payload []byte) ([]byte, error) {
+		return payload, nil
+	})
 	tr.HandleRequest(kindHang, func(ctx context.Context, _ From, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -193,7 +195,8 @@ func TestRequests(t *testing.T) {
 	}
 	wg.Wait()
 	var remote *RemoteError
-	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) || remote.Text != "of mine" {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) ||
+		remote.Text != "of mine" {
 		t.Errorf("the handler's error arrived as %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), 99, nil); !errors.As(err, &remote) || b.Refused() != 1 {
@@ -201,13 +204,15 @@ func TestRequests(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := a.Request(ctx, b.Addr(), kindHang, nil); !errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &remote) {
+	if _, err := a.Request(ctx, b.Addr(), kindHang, nil); !errors.Is(err, context.DeadlineExceeded) &&
+		!errors.As(err, &remote) {
 		t.Errorf("past the deadline: %v", err)
 	}
 	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload)); err != nil {
 		t.Errorf("largest payload: %v", err)
 	}
-	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err, ErrTooLarge) {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err,
+		ErrTooLarge) {
 		t.Errorf("oversized payload: %v", err)
 	}
 	for _, addr := range []string{"", "host", "host:", ":7", "host:0", "host:70000", strings.Repeat("h", 300) + ":1"} {
@@ -236,7 +241,8 @@ func TestTooManyRequests(t *testing.T) {
 		wg.Go(func() {
 			defer ended.Add(1)
 			var remote *RemoteError
-			if _, err := a.Request(ctx, b.Addr(), kindHang, nil); errors.As(err, &remote) && remote.Text == ErrOverloaded.Error() {
+			if _, err := a.Request(ctx, b.Addr(), kindHang, nil); errors.As(err, &remote) &&
+				remote.Text == ErrOverloaded.Error() {
 				busy.Add(1)
 			}
 		})
@@ -333,7 +339,9 @@ func TestMarkDown(t *testing.T) {
 		_, err := a.Request(testContext(t), b.Addr(), kindHang, nil)
 		pending <- err
 	}()
-	eventually(t, "the request is in flight", func() bool { return a.requests.count() == 1 && len(b.handlerSlots) == 1 })
+	eventually(t, "the request is in flight", func() bool {
+		return a.requests.count() == 1 && len(b.handlerSlots) == 1
+	})
 	a.MarkDown(b.Addr())
 	if err := <-pending; !errors.Is(err, ErrDown) && !errors.Is(err, ErrUnreachable) {
 		t.Errorf("pending request: %v", err)
@@ -512,7 +520,8 @@ func TestClusterIDIsChecked(t *testing.T) {
 	joiner := start(t, "g", func(c *Config) { c.ClusterID = func() string { return "" } })
 
 	var remote *RemoteError
-	if _, err := other.Request(testContext(t), a.Addr(), kindJoining, nil); !errors.As(err, &remote) || !strings.Contains(err.Error(), "cluster one") {
+	if _, err := other.Request(testContext(t), a.Addr(), kindJoining, nil); !errors.As(err, &remote) ||
+		!strings.Contains(err.Error(), "cluster one") {
 		t.Errorf("request from another cluster: %v", err)
 	}
 	if _, err := joiner.Request(testContext(t), a.Addr(), kindEcho, nil); !errors.As(err, &remote) {
@@ -520,7 +529,8 @@ func TestClusterIDIsChecked(t *testing.T) {
 	}
 	other.Send(a.Addr(), kindNote, []byte("foreign"))
 	eventually(t, "three messages are refused", func() bool { return a.Refused() == 3 })
-	if got, err := joiner.Request(testContext(t), a.Addr(), kindJoining, []byte("let me in")); err != nil || string(got) != "let me in" {
+	if got, err := joiner.Request(testContext(t), a.Addr(), kindJoining, []byte("let me in")); err != nil ||
+		string(got) != "let me in" {
 		t.Errorf("Joining request from a non-member: %q, %v", got, err)
 	}
 	joiner.Send(a.Addr(), kindJoining, []byte("a guest's"))
@@ -616,7 +626,8 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	stacks := make([]byte, 1<<20)
 	for until := time.Now().Add(20 * time.Second); runtime.NumGoroutine() > before; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(until) {
-			t.Fatalf("%d goroutines, %d before:\n%s", runtime.NumGoroutine(), before, stacks[:runtime.Stack(stacks, true)])
+			t.Fatalf("%d goroutines, %d before:\n%s",
+				runtime.NumGoroutine(), before, stacks[:runtime.Stack(stacks, true)])
 		}
 	}
 }

@@ -21,7 +21,8 @@ var boundaryNumbers = []string{
 // skippedCommands are not tested, because they close the connection, stop the node, change what it accepts, or block on
 // purpose.
 var skippedCommands = map[string]bool{
-	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true, "reset": true,
+	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true,
+	"reset":        true,
 	"client|reply": true, "client|kill": true, "client|pause": true, "config|set": true, "script|kill": true,
 	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true, "sync": true, "psync": true,
 }
@@ -119,7 +120,9 @@ func parseCommandDocs(docs client.Value) (list []documentedCommand) {
 func parseArguments(v client.Value) (list []argument) {
 	for _, e := range v.Elems {
 		f := fields(e)
-		a := argument{kind: string(f["type"].Text), token: string(f["token"].Text), args: parseArguments(f["arguments"])}
+		a := argument{
+			kind: string(f["type"].Text), token: string(f["token"].Text), args: parseArguments(f["arguments"]),
+		}
 		for _, flag := range f["flags"].Elems {
 			a.optional = a.optional || string(flag.Text) == "optional"
 			a.multiple = a.multiple || string(flag.Text) == "multiple"
@@ -137,7 +140,8 @@ func (c *documentedCommand) mayBlock() bool {
 // setupCommands returns the commands that recreate key "k" with the type that the command's group expects.
 func (c *documentedCommand) setupCommands() [][][]byte {
 	create := map[string]string{
-		"string": "SET k 10", "bitmap": "SET k 10", "generic": "SET k 10", "list": "RPUSH k 1 2 3", "set": "SADD k 1 2 3",
+		"string": "SET k 10", "bitmap": "SET k 10", "generic": "SET k 10", "list": "RPUSH k 1 2 3",
+		"set":  "SADD k 1 2 3",
 		"hash": "HSET k f 1 g 2", "sorted-set": "ZADD k 1 a 2 b", "stream": "XADD k 1 f v",
 	}[c.group]
 	if create == "" {

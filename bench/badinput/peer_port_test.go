@@ -45,7 +45,8 @@ func startPeerTarget(t *testing.T) *peerTarget {
 	port := func(i int) string { return strconv.Itoa(ports[i]) }
 	flags := func(i int) []string {
 		return []string{
-			"--isolated=false", "--cluster", name, "--name", fmt.Sprint("n", i), "--gossip-port", port(3 * i), "--actor-port", port(3*i + 1),
+			"--isolated=false", "--cluster", name, "--name", fmt.Sprint("n", i), "--gossip-port", port(3 * i),
+			"--actor-port", port(3*i + 1),
 			"--peer-port", port(3*i + 2), "--join", "127.0.0.1:" + port(0), "--shards", "8",
 		}
 	}
@@ -62,7 +63,8 @@ func startPeerTarget(t *testing.T) *peerTarget {
 	s := &peerTarget{node: n}
 	await(t, "two nodes with shards", func() bool {
 		s.status = session.ClusterStatus{}
-		if json.Unmarshal(n.do(t, "TROUPE", "STATUS").Text, &s.status) != nil || len(s.status.Nodes) != 2 || len(s.status.Moves) > 0 {
+		if json.Unmarshal(n.do(t, "TROUPE", "STATUS").Text, &s.status) != nil || len(s.status.Nodes) != 2 ||
+			len(s.status.Moves) > 0 {
 			return false
 		}
 		return s.status.Nodes[0].Shards > 0 && s.status.Nodes[1].Shards > 0
@@ -122,7 +124,8 @@ func (s *peerTarget) helloFrame() []byte {
 	for _, text := range []string{s.status.ID, other.ID} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
-	for _, v := range []uint64{uint64(other.Number), other.Incarnation, uint64(s.status.Self), protocolVersion, s.status.Node(s.status.Self).Incarnation} {
+	for _, v := range []uint64{uint64(other.Number), other.Incarnation, uint64(s.status.Self), protocolVersion,
+		s.status.Node(s.status.Self).Incarnation} {
 		b = binary.AppendUvarint(b, v)
 	}
 	return peerFrame(frameHello, protocolVersion, b)
@@ -241,7 +244,8 @@ func (s *peerTarget) testBadHandshakes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	hello := s.helloFrame()
 	attacks := [][]byte{
-		[]byte("*1\r\n$4\r\nPING\r\n"), []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), make([]byte, 1<<20), bytes.Repeat([]byte{0xff}, 1<<16),
+		[]byte("*1\r\n$4\r\nPING\r\n"), []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), make([]byte, 1<<20),
+		bytes.Repeat([]byte{0xff}, 1<<16),
 		peerFrame(frameRequest, 1, nil), peerFrame(frameHello, 2, hello[6:]), append(bytes.Clone(hello), hello...),
 	}
 	for i := range hello {

@@ -40,7 +40,8 @@ func (m *aclModel) rule() string {
 	case 6:
 		return m.pick("+@all", "+@slow", "+@fast")
 	}
-	return m.pick("nocommands", "allkeys", "%R~*", "resetkeys", "allchannels", "resetchannels", "clearselectors", "reset", "on", ">p", "<p", "nopass")
+	return m.pick("nocommands", "allkeys", "%R~*", "resetkeys", "allchannels", "resetchannels", "clearselectors",
+		"reset", "on", ">p", "<p", "nopass")
 }
 
 func (m *aclModel) rules() []string {
@@ -56,7 +57,8 @@ func (m *aclModel) rules() []string {
 func (m *aclModel) command() []string {
 	name := m.pick(m.commands...)
 	if m.IntN(4) == 0 {
-		name = m.pick("set", "sort", "bitfield", "migrate", "xread", "xreadgroup", "georadius", "zunionstore", "lmpop", "eval", "publish", "psubscribe", "ssubscribe")
+		name = m.pick("set", "sort", "bitfield", "migrate", "xread", "xreadgroup", "georadius", "zunionstore", "lmpop",
+			"eval", "publish", "psubscribe", "ssubscribe")
 	}
 	args, n := strings.Split(name, "|"), m.arity[name]
 	if n < 0 {
@@ -65,7 +67,9 @@ func (m *aclModel) command() []string {
 	for len(args) < n {
 		args = append(args, m.pick("a", "a", "a1", "b", "b1", "cc", "1", "2", "get"))
 	}
-	keyword := map[string]string{"sort": "store", "georadius": "store", "xread": "streams", "xreadgroup": "streams", "migrate": "keys"}[name]
+	keyword := map[string]string{
+		"sort": "store", "georadius": "store", "xread": "streams", "xreadgroup": "streams", "migrate": "keys",
+	}[name]
 	if at := n - 2 - m.IntN(2); keyword != "" && at > 0 {
 		args[at] = keyword
 	}
@@ -119,7 +123,8 @@ func TestACLModel(t *testing.T) {
 			args = append([]string{"ACL", subcommand, "u"}, args...)
 			got, want := troupe(args...), redis(args...)
 			if got.Format() != want.Format() {
-				t.Fatalf("seed %d: %q\ngot  %s\nwant %s\n%s", seed, args, got.Format(), want.Format(), redis("ACL", "LIST").Format())
+				t.Fatalf("seed %d: %q\ngot  %s\nwant %s\n%s",
+					seed, args, got.Format(), want.Format(), redis("ACL", "LIST").Format())
 			}
 			return string(got.Text)
 		}
@@ -128,7 +133,8 @@ func TestACLModel(t *testing.T) {
 			same("SETUSER", m.rules()...)
 			for range 30 {
 				args := m.command()
-				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(string(keys.Text), "ERR Invalid arguments") {
+				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(
+					string(keys.Text), "ERR Invalid arguments") {
 					continue // If Redis cannot find all keys it checks none, whereas Troupe checks those that it finds.
 				}
 				reply := same("DRYRUN", args...)

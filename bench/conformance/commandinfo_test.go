@@ -157,7 +157,8 @@ func formatSpecs(specs map[string]commandSpec) string {
 	}
 	sort.Strings(names)
 	var b strings.Builder
-	b.WriteString("# COMMAND of redis-server " + target.RedisVersion + ", recorded by: go test ./bench/conformance -rewrite\n")
+	b.WriteString("# COMMAND of redis-server " + target.RedisVersion +
+		", recorded by: go test ./bench/conformance -rewrite\n")
 	for _, name := range names {
 		b.WriteString(name + "\n" + specs[name].text)
 	}

@@ -17,7 +17,8 @@ type transcript struct {
 // goldenPath returns the path of the golden file for f.
 func goldenPath(f *File) string { return strings.TrimSuffix(f.Path, ".case") + ".golden" }
 
-const goldenHeader = "# Recorded from redis-server " + target.RedisVersion + " by: go test ./bench/conformance -rewrite\n" +
+const goldenHeader = "# Recorded from redis-server " + target.RedisVersion +
+	" by: go test ./bench/conformance -rewrite\n" +
 	"# Answers that differ between protocols are marked 2 and 3.\n"
 
 // writeGolden writes the transcripts of f's cases to its golden file, in case order.

@@ -56,11 +56,13 @@ func (s server) populate() {
 		}
 		return all
 	}
-	s.do("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 1 end) --"+strings.Repeat("ab", 99))
+	s.do("FUNCTION", "LOAD", "REPLACE",
+		"#!lua name=l\nredis.register_function('f', function() return 1 end) --"+strings.Repeat("ab", 99))
 	add := func(args []string, more ...string) { s.do(append(args, more...)...) }
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
-		for i, v := range []string{"", "1", "-129", "32768", "2147483648", "9223372036854775807", "9223372036854775808", "007", binary,
+		for i, v := range []string{"", "1", "-129", "32768", "2147483648", "9223372036854775807", "9223372036854775808",
+			"007", binary,
 			strings.Repeat("ab", 40), strings.Repeat("x", 70_000), strings.Repeat("long "+binary, 200_000)} {
 			s.do("SET", fmt.Sprint("string", i), v)
 		}
@@ -68,11 +70,15 @@ func (s server) populate() {
 		s.do("SET", "expires", "1", "PXAT", "99999999999999")
 		for _, n := range []int{1, 100, 3000} {
 			id := strconv.Itoa(n)
-			add([]string{"RPUSH", "list" + id}, many(n, func(i int) []string { return []string{fmt.Sprint(i), "e" + binary + fmt.Sprint(i)} })...)
-			add([]string{"SADD", "ints" + id}, many(n, func(i int) []string { return []string{fmt.Sprint(i * 70_000)} })...)
+			add([]string{"RPUSH", "list" + id},
+				many(n, func(i int) []string { return []string{fmt.Sprint(i), "e" + binary + fmt.Sprint(i)} })...)
+			add([]string{"SADD", "ints" + id},
+				many(n, func(i int) []string { return []string{fmt.Sprint(i * 70_000)} })...)
 			add([]string{"SADD", "set" + id}, many(n, func(i int) []string { return []string{fmt.Sprint("m", i)} })...)
-			add([]string{"HSET", "hash" + id}, many(n, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })...)
-			add([]string{"ZADD", "zset" + id}, many(n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)} })...)
+			add([]string{"HSET", "hash" + id},
+				many(n, func(i int) []string { return []string{fmt.Sprint("f", i), fmt.Sprint(i)} })...)
+			add([]string{"ZADD", "zset" + id},
+				many(n, func(i int) []string { return []string{fmt.Sprint(float64(i) / 3), fmt.Sprint("m", i)} })...)
 		}
 		s.do("RPUSH", "listlong", strings.Repeat("y", 20_000), "short")
 		s.do("ZADD", "zinf", "inf", "a", "-inf", "b", "0", "c")
@@ -113,14 +119,16 @@ func TestRDBFilesInteroperate(t *testing.T) {
 	expectSameKeys(t, "Troupe loading Redis's file", node.contents(), want)
 	for range 2 { // the second round saves keys that the node created itself
 		node.do("SAVE")
-		if out, err := exec.Command("redis-check-rdb", filepath.Join(troupeDir, dumpName)).CombinedOutput(); err != nil {
+		if out, err := exec.Command("redis-check-rdb",
+			filepath.Join(troupeDir, dumpName)).CombinedOutput(); err != nil {
 			t.Errorf("redis-check-rdb: %v\n%s", err, out)
 		}
 		copied := t.TempDir()
 		if err := os.Link(filepath.Join(troupeDir, dumpName), filepath.Join(copied, dumpName)); err != nil {
 			t.Fatal(err)
 		}
-		expectSameKeys(t, "Redis loading Troupe's file", dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
+		expectSameKeys(t, "Redis loading Troupe's file",
+			dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
 		node.do("FLUSHALL")
 		node.populate()
 	}

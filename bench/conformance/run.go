@@ -117,7 +117,8 @@ func recordCase(addr string, c *Case) (*transcript, error) {
 		}
 		last := len(replies) - 1
 		if strings.Contains(replies[last], noReply) || strings.Contains(replies[last], extraReply) {
-			return nil, fmt.Errorf("line %d, RESP%d: %s: %s", c.Steps[last].Line, resp, c.Steps[last].Source, replies[last])
+			return nil,
+				fmt.Errorf("line %d, RESP%d: %s: %s", c.Steps[last].Line, resp, c.Steps[last].Source, replies[last])
 		}
 		t.replies[resp] = replies
 	}

@@ -123,8 +123,10 @@ func TestGoldenRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	one := &transcript{
-		steps:   []string{"GET k", "send PING", "HGETALL h"},
-		replies: map[int][]string{2: {`"a\nb"`, "", "*2\n  \"f\"\n  \"> v\""}, 3: {`"a\nb"`, "", "%1\n  \"f\"\n  \"> v\""}},
+		steps: []string{"GET k", "send PING", "HGETALL h"},
+		replies: map[int][]string{
+			2: {`"a\nb"`, "", "*2\n  \"f\"\n  \"> v\""}, 3: {`"a\nb"`, "", "%1\n  \"f\"\n  \"> v\""},
+		},
 	}
 	two := &transcript{steps: []string{"GET k"}, replies: map[int][]string{3: {"_"}}}
 	if err := writeGolden(f, map[string]*transcript{"one": one, "two": two}); err != nil {

@@ -18,7 +18,8 @@ func aggregate(kind byte, elems ...client.Value) client.Value {
 func TestShapes(t *testing.T) {
 	abc := aggregate(client.Array, bulk("c"), bulk("a"), bulk("b"))
 	flat := aggregate(client.Array, bulk("f2"), bulk("a"), bulk("f1"), bulk("z"))
-	scores := aggregate(client.Array, aggregate(client.Array, bulk("m2"), number("1")), aggregate(client.Array, bulk("m1"), number("2")))
+	scores := aggregate(client.Array, aggregate(client.Array, bulk("m2"), number("1")),
+		aggregate(client.Array, bulk("m1"), number("2")))
 	failure := client.Value{Kind: client.Error, Text: []byte("ERR at 12")}
 	null := client.Value{Kind: client.Array, Nil: true}
 	digits := regexp.MustCompile(`[0-9]+`)
@@ -27,22 +28,25 @@ func TestShapes(t *testing.T) {
 		in    client.Value
 		want  string
 	}{
-		"plain":                             {shape{}, abc, `*3 ["c" "a" "b"]`},
-		"unordered":                         {shape{unordered: true}, abc, `*3 ["a" "b" "c"]`},
-		"unordered map":                     {shape{unordered: true}, aggregate(client.Map, flat.Elems...), `%2 ["f1" "z" "f2" "a"]`},
-		"pairs":                             {shape{pairs: true}, flat, `*4 ["f1" "z" "f2" "a"]`},
-		"pairs of arrays":                   {shape{pairs: true}, scores, "*2\n  *2 [\"m1\" :2]\n  *2 [\"m2\" :1]"},
-		"pairs null":                        {shape{pairs: true}, null, "*-1"},
-		"mask":                              {shape{mask: true}, aggregate(client.Array, bulk("x"), number("5"), null), `*3 ["*" :* *-1]`},
-		"mask keeps errors":                 {shape{mask: true}, failure, "-ERR at 12"},
-		"hide in errors":                    {shape{hide: digits}, failure, "-ERR at *"},
-		"size of array":                     {shape{size: true}, abc, "* of 3"},
-		"size of string":                    {shape{size: true}, bulk("four"), "$ of 4 bytes"},
-		"near":                              {shape{near: 100, slack: 2}, number("98"), ":~100"},
-		"near above":                        {shape{near: 100, slack: 2}, number("101"), ":101"},
-		"near below":                        {shape{near: 100, slack: 2}, number("97"), ":97"},
-		"grep":                              {shape{grep: digits}, bulk("b 22 a 1 22"), "$matches\n  \"1\"\n  \"22\""},
-		"grep verbatim":                     {shape{grep: regexp.MustCompile(`(?m)^#`)}, client.Value{Kind: client.Verbatim, Text: []byte("txt:# x")}, "=matches\n  \"#\""},
+		"plain":     {shape{}, abc, `*3 ["c" "a" "b"]`},
+		"unordered": {shape{unordered: true}, abc, `*3 ["a" "b" "c"]`},
+		"unordered map": {shape{unordered: true}, aggregate(client.Map, flat.Elems...),
+			`%2 ["f1" "z" "f2" "a"]`},
+		"pairs":           {shape{pairs: true}, flat, `*4 ["f1" "z" "f2" "a"]`},
+		"pairs of arrays": {shape{pairs: true}, scores, "*2\n  *2 [\"m1\" :2]\n  *2 [\"m2\" :1]"},
+		"pairs null":      {shape{pairs: true}, null, "*-1"},
+		"mask": {shape{mask: true}, aggregate(client.Array, bulk("x"), number("5"), null),
+			`*3 ["*" :* *-1]`},
+		"mask keeps errors": {shape{mask: true}, failure, "-ERR at 12"},
+		"hide in errors":    {shape{hide: digits}, failure, "-ERR at *"},
+		"size of array":     {shape{size: true}, abc, "* of 3"},
+		"size of string":    {shape{size: true}, bulk("four"), "$ of 4 bytes"},
+		"near":              {shape{near: 100, slack: 2}, number("98"), ":~100"},
+		"near above":        {shape{near: 100, slack: 2}, number("101"), ":101"},
+		"near below":        {shape{near: 100, slack: 2}, number("97"), ":97"},
+		"grep":              {shape{grep: digits}, bulk("b 22 a 1 22"), "$matches\n  \"1\"\n  \"22\""},
+		"grep verbatim": {shape{grep: regexp.MustCompile(`(?m)^#`)},
+			client.Value{Kind: client.Verbatim, Text: []byte("txt:# x")}, "=matches\n  \"#\""},
 		"shaping does not modify the input": {shape{}, abc, `*3 ["c" "a" "b"]`},
 	} {
 		if got := c.shape.render(c.in); got != c.want {

@@ -49,7 +49,9 @@ func TestTokenizeRejectsInvalidInput(t *testing.T) {
 			t.Errorf("%s: got %v, want an error", line, toks)
 		}
 	}
-	for _, macro := range []string{"%rep(a)", "%rep(a,-1)", "%rep(a,99999999999)", "%seq(a,2,1)", "%seq(a,b,c)", "%pairs(a,1,2)"} {
+	for _, macro := range []string{
+		"%rep(a)", "%rep(a,-1)", "%rep(a,99999999999)", "%seq(a,2,1)", "%seq(a,b,c)", "%pairs(a,1,2)",
+	} {
 		if got, err := expand(token{text: macro}, nil); err == nil {
 			t.Errorf("%s: got %d arguments, want an error", macro, len(got))
 		}
@@ -82,7 +84,8 @@ func TestParseFileRejectsInvalidInput(t *testing.T) {
 }
 
 func TestParseFile(t *testing.T) {
-	f, err := parseFile("dir/group/name.case", "# about\n=== one\nresp 2\nneeds SORT Get\n@2 unordered SMEMBERS s\n\n=== two\n\"get\" k\n")
+	f, err := parseFile("dir/group/name.case",
+		"# about\n=== one\nresp 2\nneeds SORT Get\n@2 unordered SMEMBERS s\n\n=== two\n\"get\" k\n")
 	if err != nil {
 		t.Fatal(err)
 	}

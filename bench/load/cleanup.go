@@ -29,7 +29,8 @@ func (r *run) recordKeys(w workload.Workload, shape workload.Shape) {
 		requests = slices.Concat(requests, w.Prefill.Request)
 	}
 	for _, args := range requests {
-		r.sent = append(r.sent, sentCommand{args, shape, w.RedisBenchmarkTest != "" && r.cfg.Driver == DriverRedisBenchmark})
+		r.sent = append(r.sent,
+			sentCommand{args, shape, w.RedisBenchmarkTest != "" && r.cfg.Driver == DriverRedisBenchmark})
 	}
 }
 
@@ -79,7 +80,8 @@ func (r *run) unlink(ctx context.Context, keys map[string]workload.Shape) error 
 			continue
 		}
 		job.Shape = keys[name]
-		if _, err := (drive.Builtin{}).Prefill(ctx, job, workload.Prefill{Request: [][]string{request}, Key: name, Over: k.Space}); err != nil {
+		if _, err := (drive.Builtin{}).Prefill(ctx, job,
+			workload.Prefill{Request: [][]string{request}, Key: name, Over: k.Space}); err != nil {
 			return err
 		}
 	}

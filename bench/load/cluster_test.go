@@ -64,7 +64,8 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 			checkSide(t, row.Workload+" "+p.Name, &p.Side, 1)
 		}
 	}
-	if !slices.Equal(slices.Sorted(slices.Values(r.Target.PIDs)), slices.Sorted(slices.Values(c.PIDs()))) || !r.Target.SlotAware || len(r.Peers[0].PIDs) != 1 || len(r.Peers[1].PIDs) != 6 {
+	if !slices.Equal(slices.Sorted(slices.Values(r.Target.PIDs)), slices.Sorted(slices.Values(c.PIDs()))) ||
+		!r.Target.SlotAware || len(r.Peers[0].PIDs) != 1 || len(r.Peers[1].PIDs) != 6 {
 		t.Errorf("%+v %+v", r.Target, r.Peers)
 	}
 	if len(r.Memory) != 2 || len(r.Memory[1].Peers) != 2 {
@@ -101,7 +102,8 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"note: MGET: the keys of each request share a hash tag on the " + server.Version + " cluster, because Redis Cluster",
+		"note: MGET: the keys of each request share a hash tag on the " + server.Version +
+			" cluster, because Redis Cluster",
 		"note: SET used the built-in driver",
 	} {
 		if !strings.Contains(stdout, want) {
@@ -148,7 +150,8 @@ func TestWatchCluster(t *testing.T) {
 	if w == nil || len(w.Seconds) < 1 || w.Total.Requests+w.Total.Unsent != 440 || w.Total.Requests == 0 {
 		t.Fatalf("%+v", w)
 	}
-	if w.Total.Errors != 0 || w.Total.Misses != 0 || w.Total.MaxMicros <= 0 || !slices.Equal(w.Workloads, cfg.Workloads) {
+	if w.Total.Errors != 0 || w.Total.Misses != 0 || w.Total.MaxMicros <= 0 ||
+		!slices.Equal(w.Workloads, cfg.Workloads) {
 		t.Errorf("%+v", w)
 	}
 	if !strings.HasPrefix(strings.TrimSpace(stdout), "second ") || !strings.Contains(stdout, "  total\n") {
@@ -204,18 +207,24 @@ func TestValidateNamesTheClusterFlag(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"0 addresses":           func(c *Config) { c.Addrs = nil },
 		"listed more than once": func(c *Config) { c.Addrs = []string{"a:1", "a:1"} },
-		"--target-pid applies only to a single server": func(c *Config) { c.Addrs, c.TargetPID = []string{"a:1", "b:1"}, 5 },
-		"--target-cluster 33":                          func(c *Config) { c.TargetNodes = maxTargetNodes + 1 },
-		`--peer "frob"`:                                func(c *Config) { c.Peers = []string{"frob"} },
-		`--peer "redis": listed more than once`:        func(c *Config) { c.Peers = []string{"redis", "redis"} },
-		`--peer "troupe"`:                              func(c *Config) { c.Peers = []string{"troupe"} },
-		`--peer "redis="`:                              func(c *Config) { c.Peers = []string{"redis="} },
-		"--peer-replicas -1":                           func(c *Config) { c.PeerReplicas = -1 },
-		"--rate -1":                                    func(c *Config) { c.WatchLatency, c.Rate = true, -1 },
-		"--rate requires":                              func(c *Config) { c.Rate = 1 },
-		"cannot be combined with --peer":               func(c *Config) { c.WatchLatency, c.Peers = true, []string{"redis"} },
-		"requires a positive --duration":               func(c *Config) { c.WatchLatency, c.Requests = true, 5 },
-		"measures only memory":                         func(c *Config) { c.WatchLatency, c.Workloads = true, []string{"fill"} },
+		"--target-pid applies only to a single server": func(c *Config) {
+			c.Addrs, c.TargetPID = []string{"a:1", "b:1"}, 5
+		},
+		"--target-cluster 33":                   func(c *Config) { c.TargetNodes = maxTargetNodes + 1 },
+		`--peer "frob"`:                         func(c *Config) { c.Peers = []string{"frob"} },
+		`--peer "redis": listed more than once`: func(c *Config) { c.Peers = []string{"redis", "redis"} },
+		`--peer "troupe"`:                       func(c *Config) { c.Peers = []string{"troupe"} },
+		`--peer "redis="`:                       func(c *Config) { c.Peers = []string{"redis="} },
+		"--peer-replicas -1":                    func(c *Config) { c.PeerReplicas = -1 },
+		"--rate -1":                             func(c *Config) { c.WatchLatency, c.Rate = true, -1 },
+		"--rate requires":                       func(c *Config) { c.Rate = 1 },
+		"cannot be combined with --peer": func(c *Config) {
+			c.WatchLatency, c.Peers = true, []string{"redis"}
+		},
+		"requires a positive --duration": func(c *Config) { c.WatchLatency, c.Requests = true, 5 },
+		"measures only memory": func(c *Config) {
+			c.WatchLatency, c.Workloads = true, []string{"fill"}
+		},
 	} {
 		c := DefaultConfig()
 		change(&c)

@@ -198,7 +198,8 @@ func Workloads() []string {
 
 // Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
 func (c *Config) Validate() error {
-	return errors.Join(c.validateTarget(), c.validatePeers(), c.validateLoad(), c.validateRounds(), c.validateWatch(), c.validateMemory())
+	return errors.Join(c.validateTarget(), c.validatePeers(), c.validateLoad(), c.validateRounds(), c.validateWatch(),
+		c.validateMemory())
 }
 
 func (c *Config) validateTarget() error {
@@ -215,13 +216,15 @@ func (c *Config) validateTarget() error {
 		}
 	}
 	if c.TargetNodes < 0 || c.TargetNodes > maxTargetNodes {
-		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a running server", c.TargetNodes, maxTargetNodes))
+		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a "+
+			"running server", c.TargetNodes, maxTargetNodes))
 	}
 	if c.TargetPID < 0 {
 		errs = append(errs, fmt.Errorf("--target-pid %d: must be a process ID, or 0 to detect it", c.TargetPID))
 	}
 	if c.TargetPID > 0 && (len(c.Addrs) > 1 || c.TargetNodes > 0) {
-		errs = append(errs, errors.New("--target-pid applies only to a single server; the processes of a cluster are detected automatically"))
+		errs = append(errs, errors.New("--target-pid applies only to a single server; the processes of a cluster are "+
+			"detected automatically"))
 	}
 	if c.Username != "" && c.Password == "" {
 		errs = append(errs, errors.New("--user requires --pass"))
@@ -251,7 +254,8 @@ func (c *Config) validatePeers() error {
 func (c *Config) validateWatch() error {
 	var errs []error
 	if c.Rate < 0 || c.Rate > maxRate {
-		errs = append(errs, fmt.Errorf("--rate %d: must be at most %d requests per second, or 0 for unthrottled", c.Rate, maxRate))
+		errs = append(errs,
+			fmt.Errorf("--rate %d: must be at most %d requests per second, or 0 for unthrottled", c.Rate, maxRate))
 	}
 	if !c.WatchLatency {
 		if c.Rate != 0 {
@@ -263,11 +267,13 @@ func (c *Config) validateWatch() error {
 		errs = append(errs, errors.New("--watch-latency cannot be combined with --peer"))
 	}
 	if c.Requests > 0 || c.Duration <= 0 {
-		errs = append(errs, errors.New("--watch-latency requires a positive --duration and cannot be combined with --requests"))
+		errs = append(errs,
+			errors.New("--watch-latency requires a positive --duration and cannot be combined with --requests"))
 	}
 	for _, name := range c.Workloads {
 		if strings.EqualFold(name, MemoryFill) || strings.EqualFold(name, MemoryIdle) {
-			errs = append(errs, fmt.Errorf("--workloads %s measures only memory and cannot be combined with --watch-latency", name))
+			errs = append(errs,
+				fmt.Errorf("--workloads %s measures only memory and cannot be combined with --watch-latency", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -286,7 +292,8 @@ func (c *Config) validateLoad() error {
 	check("clients", c.Clients, 1, maxClients)
 	check("threads", c.Threads, 1, maxThreads)
 	if !(c.Skew >= 0 && c.Skew <= maxSkew) { // the negation also rejects NaN
-		errs = append(errs, fmt.Errorf("--skew %v: must be a Zipf exponent between 0 (uniform) and %d", c.Skew, maxSkew))
+		errs = append(errs,
+			fmt.Errorf("--skew %v: must be a Zipf exponent between 0 (uniform) and %d", c.Skew, maxSkew))
 	}
 	if len(c.Pipelines) == 0 {
 		errs = append(errs, errors.New("--pipelines: at least one number is required"))
@@ -294,7 +301,8 @@ func (c *Config) validateLoad() error {
 	for _, p := range c.Pipelines {
 		check("pipelines", p, 1, maxPipeline)
 		if sent := p * workload.KeysPerMulti * c.ValueSize; p > 0 && sent > maxPipelineBytes {
-			errs = append(errs, fmt.Errorf("--pipelines %d with --value-size %d: a connection would send up to %d bytes at once; the limit is %d", p, c.ValueSize, sent, maxPipelineBytes))
+			errs = append(errs, fmt.Errorf("--pipelines %d with --value-size %d: a connection would send up to %d "+
+				"bytes at once; the limit is %d", p, c.ValueSize, sent, maxPipelineBytes))
 		}
 	}
 	if len(c.Workloads)+len(c.Commands) == 0 {
@@ -308,7 +316,8 @@ func (c *Config) validateLoad() error {
 	known := append(Workloads(), allWorkloads, allTypes)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
-			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s, all or types", name, strings.Join(Workloads(), ", ")))
+			errs = append(errs,
+				fmt.Errorf("--workloads %q: expected any of %s, all or types", name, strings.Join(Workloads(), ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -326,13 +335,15 @@ func (c *Config) validateRounds() error {
 		errs = append(errs, fmt.Errorf("--requests %d: must be positive, or 0 to measure for --duration", c.Requests))
 	}
 	if c.Requests == 0 && c.Duration <= 0 {
-		errs = append(errs, fmt.Errorf("--duration %v: must be positive, such as 2s, unless --requests is set", c.Duration))
+		errs = append(errs,
+			fmt.Errorf("--duration %v: must be positive, such as 2s, unless --requests is set", c.Duration))
 	}
 	switch c.Driver {
 	case DriverBuiltin:
 	case DriverRedisBenchmark:
 		if c.Skew != 0 {
-			errs = append(errs, fmt.Errorf("--skew %v: redis-benchmark draws keys uniformly; use --driver %s", c.Skew, DriverBuiltin))
+			errs = append(errs,
+				fmt.Errorf("--skew %v: redis-benchmark draws keys uniformly; use --driver %s", c.Skew, DriverBuiltin))
 		}
 	default:
 		errs = append(errs, fmt.Errorf("--driver %q: expected %s or %s", c.Driver, DriverBuiltin, DriverRedisBenchmark))
@@ -352,7 +363,8 @@ func (c *Config) validateMemory() error {
 		errs = append(errs, fmt.Errorf("--idle-clients %d: must be between 1 and %d", c.IdleClients, maxClients))
 	}
 	if c.IdleDuration <= 0 || c.Settle < 0 {
-		errs = append(errs, fmt.Errorf("--idle-duration %v, --settle %v: expected positive durations such as 5s", c.IdleDuration, c.Settle))
+		errs = append(errs, fmt.Errorf("--idle-duration %v, --settle %v: expected positive durations such as 5s",
+			c.IdleDuration, c.Settle))
 	}
 	return errors.Join(errs...)
 }
@@ -397,5 +409,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 
 // shape returns the part of the configuration that determines the keys and values.
 func (c *Config) shape() workload.Shape {
-	return workload.Shape{Keys: uint64(c.Keys), Collections: uint64(c.Collections), ValueSize: c.ValueSize, Seed: c.Seed}
+	return workload.Shape{
+		Keys: uint64(c.Keys), Collections: uint64(c.Collections), ValueSize: c.ValueSize, Seed: c.Seed,
+	}
 }

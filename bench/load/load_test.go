@@ -80,7 +80,8 @@ func checkSide(t *testing.T, name string, s *report.Side, rounds int) {
 		t.Fatalf("%s: %+v", name, s)
 	}
 	for _, r := range append(s.Rounds, s.Median) {
-		if r.Requests < 100 || r.OpsPerSecond <= 0 || r.CPUMicros <= 0 || r.P50Micros <= 0 || r.P999Micros < r.P50Micros || r.RSSBytes < 1<<20 {
+		if r.Requests < 100 || r.OpsPerSecond <= 0 || r.CPUMicros <= 0 || r.P50Micros <= 0 ||
+			r.P999Micros < r.P50Micros || r.RSSBytes < 1<<20 {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}
@@ -113,7 +114,8 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 			t.Errorf("%s is missing from the table\n%s", row.Workload, stdout)
 		}
 	}
-	if len(r.Memory) != 2 || r.Memory[0].Kind != MemoryIdle || r.Memory[1].Count != 200 || r.Memory[1].Peers[0].AfterBytes <= 0 {
+	if len(r.Memory) != 2 || r.Memory[0].Kind != MemoryIdle || r.Memory[1].Count != 200 ||
+		r.Memory[1].Peers[0].AfterBytes <= 0 {
 		t.Errorf("memory %+v", r.Memory)
 	}
 	if !slices.Equal(r.Target.PIDs, []int{server.PID}) || r.Target.Version == "" || len(r.Peers) != 1 {
@@ -155,7 +157,8 @@ func TestRedisBenchmarkDriver(t *testing.T) {
 			want = DriverBuiltin
 		}
 		if row.Driver != want || row.Target.Rounds[0].Requests != 5008 {
-			t.Errorf("%s by %s: %d requests, want 5001 rounded up to pipelines", row.Workload, row.Driver, row.Target.Rounds[0].Requests)
+			t.Errorf("%s by %s: %d requests, want 5001 rounded up to pipelines",
+				row.Workload, row.Driver, row.Target.Rounds[0].Requests)
 		}
 	}
 	if !strings.Contains(stdout, "note: EXEC used the built-in driver") {
@@ -259,10 +262,14 @@ func TestBadRepliesFailTheRun(t *testing.T) {
 		answer   func([]string) string
 		want     string
 	}{
-		"error":      {"INCR", func([]string) string { return "-OOM none\r\n" }, "OOM none"},
-		"lost keys":  {"GET", func(w []string) string { return map[string]string{"SET": "+OK\r\n", "GET": "$-1\r\n"}[w[0]] }, "reads missed"},
+		"error": {"INCR", func([]string) string { return "-OOM none\r\n" }, "OOM none"},
+		"lost keys": {"GET", func(w []string) string {
+			return map[string]string{"SET": "+OK\r\n", "GET": "$-1\r\n"}[w[0]]
+		}, "reads missed"},
 		"disconnect": {"SET", func([]string) string { return resptest.HangUp }, "SET P=1 round 1/2 target"},
-		"fill":       {"fill", func([]string) string { return "+OK\r\n" }, "wrote 200 keys, but the key count grew by 0"},
+		"fill": {"fill", func([]string) string {
+			return "+OK\r\n"
+		}, "wrote 200 keys, but the key count grew by 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := tiny(fakeServer(t, c.answer).Addr)
@@ -297,7 +304,8 @@ func TestInterruptedRunReportsFinishedRows(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	r := readReport(t, c.Out)
-	if !r.Interrupted || len(r.Rows) != 1 || r.Rows[0].Workload != "SET" || !strings.Contains(stdout.String(), "interrupted") {
+	if !r.Interrupted || len(r.Rows) != 1 || r.Rows[0].Workload != "SET" ||
+		!strings.Contains(stdout.String(), "interrupted") {
 		t.Fatalf("%+v\n%s", r, stdout.String())
 	}
 }
@@ -326,11 +334,19 @@ func TestRunErrorsSayWhatToDo(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		"no server":                {func(c *Config) { c.Addrs = []string{"127.0.0.1:1"} }, "cannot connect to 127.0.0.1:1; start a server"},
-		"no redis-server":          {func(c *Config) { c.Peers = []string{"redis=no-such-server"} }, "install redis-server (apt-get install redis-server) or omit --peer"},
-		"no redis-benchmark":       {func(c *Config) { c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark" }, "use --driver builtin"},
-		"missing output directory": {func(c *Config) { c.Out = "/no/such/dir/r.json" }, "--out /no/such/dir/r.json cannot be written"},
-		"bad value":                {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},
+		"no server": {func(c *Config) {
+			c.Addrs = []string{"127.0.0.1:1"}
+		}, "cannot connect to 127.0.0.1:1; start a server"},
+		"no redis-server": {func(c *Config) {
+			c.Peers = []string{"redis=no-such-server"}
+		}, "install redis-server (apt-get install redis-server) or omit --peer"},
+		"no redis-benchmark": {func(c *Config) {
+			c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark"
+		}, "use --driver builtin"},
+		"missing output directory": {func(c *Config) {
+			c.Out = "/no/such/dir/r.json"
+		}, "--out /no/such/dir/r.json cannot be written"},
+		"bad value": {func(c *Config) { c.Rounds = 0 }, "--rounds 0"},
 	} {
 		cfg := tiny(server.Addr)
 		cfg.Workloads = []string{"SET"}
@@ -390,7 +406,8 @@ func TestPlanKeepsOrderAndDropsDuplicates(t *testing.T) {
 	c := DefaultConfig()
 	c.Workloads = []string{"zadd", "idle", "GET", "Zadd", "all"}
 	timed, fill, idle, err := c.plan(c.shape())
-	if err != nil || fill || !idle || len(timed) != len(workload.Names()) || timed[0].Name != "ZADD" || timed[1].Name != "GET" {
+	if err != nil || fill || !idle || len(timed) != len(workload.Names()) || timed[0].Name != "ZADD" ||
+		timed[1].Name != "GET" {
 		t.Fatalf("%d workloads, fill %v, idle %v, %v", len(timed), fill, idle, err)
 	}
 }
@@ -403,7 +420,8 @@ func TestProgressOnATerminalRefreshesOneLine(t *testing.T) {
 	}
 	p.finished("SET round 1/5: done")
 	p.clear()
-	if s := b.String(); strings.Contains(s, "\n") || strings.Count(s, lineStart) != 3 || !strings.HasSuffix(s, lineStart) {
+	if s := b.String(); strings.Contains(s, "\n") || strings.Count(s, lineStart) != 3 ||
+		!strings.HasSuffix(s, lineStart) {
 		t.Fatalf("%q", s)
 	}
 }
@@ -415,7 +433,8 @@ func TestCustomCommandsAreMeasured(t *testing.T) {
 	c.Out = filepath.Join(t.TempDir(), "r.json")
 	mustRun(t, c)
 	r := readReport(t, c.Out)
-	if len(r.Rows) != 2*len(c.Pipelines) || r.Rows[0].Workload != "DBSIZE" || r.Rows[2].Workload != "GETRANGE key:__rand_int__ 0 1" {
+	if len(r.Rows) != 2*len(c.Pipelines) || r.Rows[0].Workload != "DBSIZE" ||
+		r.Rows[2].Workload != "GETRANGE key:__rand_int__ 0 1" {
 		t.Errorf("%+v", r.Rows)
 	}
 	c.Commands = []string{`GET "`}

@@ -76,7 +76,8 @@ func checkKeyCount(before, after []int64, want int64) error {
 		same = same && n == want
 	}
 	if sum != want && !same {
-		return fmt.Errorf("wrote %d keys, but the key count grew by %d; check whether the server evicts keys (maxmemory)", want, sum)
+		return fmt.Errorf("wrote %d keys, but the key count grew by %d; check whether the server evicts keys "+
+			"(maxmemory)", want, sum)
 	}
 	return nil
 }
@@ -177,14 +178,16 @@ func connect(ctx context.Context, to []target.Endpoint, n int) ([]net.Conn, erro
 	for len(conns) < n {
 		c, err := to[len(conns)%len(to)].Dial(ctx)
 		if errors.Is(err, syscall.EMFILE) {
-			return conns, fmt.Errorf("connection %d of %d: too many open files; raise ulimit -n or lower --idle-clients (%w)", len(conns)+1, n, err)
+			return conns, fmt.Errorf("connection %d of %d: too many open files; raise ulimit -n or lower "+
+				"--idle-clients (%w)", len(conns)+1, n, err)
 		}
 		if err != nil {
 			return conns, fmt.Errorf("connection %d of %d: %w", len(conns)+1, n, err)
 		}
 		conns = append(conns, c)
 		if err := ping(c); err != nil {
-			return conns, fmt.Errorf("connection %d of %d was not served; raise the server's maxclients and ulimit -n, or lower --idle-clients (%w)", len(conns), n, err)
+			return conns, fmt.Errorf("connection %d of %d was not served; raise the server's maxclients and ulimit "+
+				"-n, or lower --idle-clients (%w)", len(conns), n, err)
 		}
 	}
 	return conns, nil

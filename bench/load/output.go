@@ -26,7 +26,8 @@ func openOutputs(c Config) (outputs, error) {
 	add := func(flag, path string, write func(*report.Report, io.Writer) error) error {
 		f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 		if err != nil {
-			return fmt.Errorf("--%s %s cannot be written; choose a file in an existing, writable directory (%w)", flag, path, err)
+			return fmt.Errorf("--%s %s cannot be written; choose a file in an existing, writable directory (%w)",
+				flag, path, err)
 		}
 		all = append(all, output{path: path, file: f, write: write})
 		return nil

@@ -82,7 +82,8 @@ func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline
 	if s.hashTags {
 		job.Workload = w.WithTags(job.Shape)
 		if job.Workload.Tagged && !r.cfg.HashTags {
-			r.note("%s: the keys of each request share a hash tag on the %s, because Redis Cluster requires it; keys on the target are untagged", w.Name, s.Name)
+			r.note("%s: the keys of each request share a hash tag on the %s, because Redis Cluster requires it; keys "+
+				"on the target are untagged", w.Name, s.Name)
 		}
 	}
 	if s == r.sides[0] {
@@ -115,7 +116,9 @@ func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
 }
 
 // openSessions opens a session on every side. The caller must close the sessions.
-func (r *run) openSessions(ctx context.Context, w workload.Workload, pipeline int) (drive.Driver, []drive.Session, error) {
+func (r *run) openSessions(
+	ctx context.Context, w workload.Workload, pipeline int,
+) (drive.Driver, []drive.Session, error) {
 	var jobs []drive.Job
 	for _, s := range r.sides {
 		job, err := r.newJob(ctx, s, w, pipeline)
@@ -185,7 +188,8 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 
 // printRow reports a finished row as progress.
 func (r *run) printRow(row report.Row) {
-	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.prefix(r.progress.done), row.Workload, row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
+	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.prefix(r.progress.done), row.Workload,
+		row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
 	for _, p := range row.Peers {
 		line += fmt.Sprintf("; %s %.0f ops/s, CPU %.2f µs", p.Name, p.Median.OpsPerSecond, p.Median.CPUMicros)
 	}
@@ -193,7 +197,9 @@ func (r *run) printRow(row report.Row) {
 }
 
 // measureRound measures one round on one side.
-func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string) (report.Round, error) {
+func (r *run) measureRound(
+	ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string,
+) (report.Round, error) {
 	what := label + " " + s.Name
 	var out drive.Outcome
 	var cpu, own time.Duration
@@ -218,7 +224,8 @@ func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, 
 		return report.Round{}, fmt.Errorf("%s: %w", what, err)
 	}
 	if w.MustHit && out.Nulls > 0 {
-		return report.Round{}, fmt.Errorf("%s: %d reads missed although every key had been written; check whether the server evicts keys (maxmemory)", what, out.Nulls)
+		return report.Round{}, fmt.Errorf("%s: %d reads missed although every key had been written; check whether "+
+			"the server evicts keys (maxmemory)", what, out.Nulls)
 	}
 	memory, err := s.Memory()
 	if err != nil {
@@ -244,7 +251,9 @@ func newRound(out drive.Outcome, cpu, own time.Duration, memory target.Memory) r
 
 // roundLimit returns the limit that ends each round. redis-benchmark does not accept a duration, so the equivalent
 // number of requests is estimated by running rounds of growing size on the target.
-func (r *run) roundLimit(ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int) (drive.Limit, error) {
+func (r *run) roundLimit(
+	ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int,
+) (drive.Limit, error) {
 	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
 	if limit.Requests > 0 || driver.Name() != DriverRedisBenchmark {
 		return limit, nil
@@ -282,7 +291,8 @@ func (r *run) noteBusyDriver(row report.Row) {
 	}
 	for _, side := range sides {
 		if side.Median.DriverCores >= busyCoreThreshold*float64(r.cfg.Threads) {
-			r.note("%s P=%d: the load driver used %.2f cores with %d threads and may be limiting ops/s; CPU per command is not affected",
+			r.note("%s P=%d: the load driver used %.2f cores with %d threads and may be limiting ops/s; CPU per "+
+				"command is not affected",
 				row.Workload, row.Pipeline, side.Median.DriverCores, r.cfg.Threads)
 			return
 		}

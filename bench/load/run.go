@@ -107,7 +107,8 @@ func (r *run) attach(ctx context.Context) error {
 	}
 	for _, s := range r.sides {
 		if len(s.Unreachable) > 0 {
-			r.note("CPU and memory exclude %v, which the %s lists as members but which are unreachable from here", s.Unreachable, s.Name)
+			r.note("CPU and memory exclude %v, which the %s lists as members but which are unreachable from here",
+				s.Unreachable, s.Name)
 		}
 	}
 	return nil
@@ -188,7 +189,8 @@ func requireEmpty(t *target.Group, flush bool) error {
 		return err
 	}
 	if n := slices.Max(keys); n > 0 {
-		return fmt.Errorf("the server at %s already holds %d keys; use an empty server, or pass --flush to delete all of its data", t.Addr(), n)
+		return fmt.Errorf("the server at %s already holds %d keys; use an empty server, or pass --flush to delete "+
+			"all of its data", t.Addr(), n)
 	}
 	return nil
 }

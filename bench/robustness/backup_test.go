@@ -27,7 +27,8 @@ func TestBackup(t *testing.T) {
 	stop := h.start(c.nodes...)
 	defer stop()
 	h.awaitProgress(c)
-	before, p := h.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
+	before, p :=
+		h.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
 	c.await("four backups", func() string {
 		if strings.Count(p.stdout.String(), "Saved 60 keys") < 4 {
 			return "output so far: " + p.stdout.String() + p.stderr.String()
@@ -43,7 +44,8 @@ func TestBackup(t *testing.T) {
 	}
 	restore := func(to *node, path, want string) {
 		t.Helper()
-		if out, err := to.cliCommand("restore", path).CombinedOutput(); !strings.Contains(string(out), want) || (err == nil) != (want[0] == 'I') {
+		if out, err := to.cliCommand("restore", path).CombinedOutput(); !strings.Contains(string(out), want) ||
+			(err == nil) != (want[0] == 'I') {
 			t.Fatalf("%s, %v", out, err)
 		}
 	}
@@ -59,6 +61,7 @@ func TestBackup(t *testing.T) {
 	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", all[1].File).Addr})
 	defer peer.Close()
 	if redisStep := h.checkConsistent(peer); at < before || redisStep != at {
-		t.Errorf("step %d was acknowledged before the backup, which restores to step %d in Troupe and step %d in redis-server", before, at, redisStep)
+		t.Errorf("step %d was acknowledged before the backup, which restores to step %d in Troupe and step %d in "+
+			"redis-server", before, at, redisStep)
 	}
 }

@@ -200,13 +200,15 @@ func (s *scriptServer) awaitCommand(t *testing.T, i int, name string) {
 // the next, whereas Troupe may serve keys on different shards in either order.
 var (
 	blockingCommands = []string{
-		"BLPOP A 0", "BLPOP A B 0", "BLPOP A B C 0", "BRPOP A B 0", "BLMOVE A D LEFT RIGHT 0", "BLMOVE A D RIGHT LEFT 0",
+		"BLPOP A 0", "BLPOP A B 0", "BLPOP A B C 0", "BRPOP A B 0", "BLMOVE A D LEFT RIGHT 0",
+		"BLMOVE A D RIGHT LEFT 0",
 		"BRPOPLPUSH A D 0", "BZPOPMIN A B 0", "BZPOPMAX A 0", "BLPOP A A 0",
 	}
 	controlCommands = []string{
 		"LPUSH A 1", "RPUSH A 1 2 3", "RPUSH A 1 2", "ZADD A 1 x", "ZADD A 1 x 2 y", "SET A string", "DEL A B C",
 		"MULTI;RPUSH A 1 2;LPUSH A 3;EXEC", "MULTI;RPUSH A 1;DEL A;EXEC", "MULTI;RPUSH A 1;DEL A;ZADD A 1 x;EXEC",
-		"MULTI;LPUSH A 1;LPUSH A 2;EXEC", "MULTI;BLPOP A B 0;EXEC", "LPUSHX A 7", "RPUSH D 8", "LPOP D", "LRANGE D 0 -1", "LLEN A", "LRANGE A 0 -1", "ZRANGE A 0 -1",
+		"MULTI;LPUSH A 1;LPUSH A 2;EXEC", "MULTI;BLPOP A B 0;EXEC", "LPUSHX A 7", "RPUSH D 8", "LPOP D",
+		"LRANGE D 0 -1", "LLEN A", "LRANGE A 0 -1", "ZRANGE A 0 -1",
 		"DEL A;RPUSH A 5;RENAME A B", "DEL A;RPUSH A 5 6;COPY A B REPLACE", "DEL A;RPUSH A 4 5;LMOVE A B LEFT LEFT",
 		"EVAL return{redis.call('RPUSH',KEYS[1],1,2),redis.call('LPUSH',KEYS[1],3)} 1 A",
 		"EVAL return{redis.call('RPUSH',ARGV[1],1),redis.call('GET',ARGV[1]..'none')} 0 A",

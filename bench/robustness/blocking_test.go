@@ -68,7 +68,8 @@ func TestBlockingPopsServeOnce(t *testing.T) {
 		m := workQueues{
 			inputs: keys[:4], sorted: keys[4:6], relay: keys[6], staging: keys[7],
 			client: redis.NewClient(&redis.Options{
-				Addr: addr, PoolSize: consumers + producers + 4, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
+				Addr: addr, PoolSize: consumers + producers + 4, MaxRetries: -1, ReadTimeout: waitTimeout,
+				ContextTimeoutEnabled: true,
 			}),
 			served: make(chan string, producers*perProducer),
 		}
@@ -319,7 +320,8 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := victim.Write(slices.Concat(encode("CLIENT", "SETNAME", "victim"), encode("BLPOP", keys[0], keys[1], "0"))); err != nil {
+			if _, err := victim.Write(slices.Concat(encode("CLIENT", "SETNAME", "victim"),
+				encode("BLPOP", keys[0], keys[1], "0"))); err != nil {
 				t.Fatal(err)
 			}
 			awaitBlocked(t, addr, 1)
@@ -360,7 +362,8 @@ func TestBlockingTimeouts(t *testing.T) {
 	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("late", 3, 16)
 		for _, b := range []struct{ want, command string }{
-			{"*-1", "BLPOP A B 0.05"}, {"*-1", "BRPOP A 0.05"}, {"*-1", "BLMOVE A B LEFT RIGHT 0.05"}, {"*-1", "BRPOPLPUSH A B 0.05"},
+			{"*-1", "BLPOP A B 0.05"}, {"*-1", "BRPOP A 0.05"}, {"*-1", "BLMOVE A B LEFT RIGHT 0.05"},
+			{"*-1", "BRPOPLPUSH A B 0.05"},
 			{"*-1", "BZPOPMIN A B C 0.05"}, {"*-1", "BZPOPMAX A 0.05"},
 			{"-ERR timeout is negative", "BLPOP A -1"}, {"-ERR timeout is not a float or out of range", "BLPOP A soon"},
 		} {

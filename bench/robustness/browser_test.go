@@ -29,7 +29,8 @@ func openTab(t *testing.T, address string) *tab {
 		}
 		t.Skip(err)
 	}
-	alloc, cancelAlloc := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless, chromedp.NoSandbox, chromedp.NoFirstRun,
+	alloc, cancelAlloc := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless,
+		chromedp.NoSandbox, chromedp.NoFirstRun,
 		chromedp.StartTimeout(waitTimeout), chromedp.Flag("hide-scrollbars", true),
 		// The page must not need any host other than the nodes.
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
@@ -63,12 +64,14 @@ func (p *tab) awaitText(selector, text string) time.Duration {
 	p.t.Helper()
 	start, got := time.Now(), ""
 	for time.Since(start) < waitTimeout {
-		if got = p.eval(`[...document.querySelectorAll("` + selector + `")].map(e => e.innerText).join("\n")`); strings.Contains(got, text) {
+		if got = p.eval(`[...document.querySelectorAll("` + selector +
+			`")].map(e => e.innerText).join("\n")`); strings.Contains(got, text) {
 			return time.Since(start)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	p.t.Fatalf("%s never showed %q; last text was %q; page at %s", selector, text, got, p.eval(`location.hash + ": " + document.body.innerText`))
+	p.t.Fatalf("%s never showed %q; last text was %q; page at %s",
+		selector, text, got, p.eval(`location.hash + ": " + document.body.innerText`))
 	return 0
 }
 
@@ -102,6 +105,8 @@ func (p *tab) awaitPromise(promise string) string {
 }
 
 // drag selects a time range by dragging the mouse across the heat map.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 func (p *tab) drag(from, to time.Time) {
 	p.t.Helper()
 	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ history }) => {

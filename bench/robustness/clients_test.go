@@ -20,7 +20,9 @@ import (
 const requireClientsEnv = "TROUPE_REQUIRE_CLIENTS"
 
 // npmPackages lists the packages that the Node.js scripts use.
-var npmPackages = []string{"ioredis@5.9.2", "socket.io@4.8.4", "@socket.io/redis-adapter@8.3.0", "redis@6.4.0", "bullmq@6.7.12"}
+var npmPackages = []string{
+	"ioredis@5.9.2", "socket.io@4.8.4", "@socket.io/redis-adapter@8.3.0", "redis@6.4.0", "bullmq@6.7.12",
+}
 
 // npmDir is the directory in which the first test that needs the packages installs them. TestMain removes it.
 var npmDir struct {
@@ -36,7 +38,8 @@ func installPackages() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*waitTimeout)
 	defer cancel()
-	args := append([]string{"install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", f.path}, npmPackages...)
+	args := append([]string{"install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix",
+		f.path}, npmPackages...)
 	if out, err := exec.CommandContext(ctx, "npm", args...).CombinedOutput(); err != nil {
 		f.err = fmt.Errorf("npm install %v: %w %s", npmPackages, err, out)
 	}
@@ -131,7 +134,8 @@ func TestJobQueues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Run("redis", func(t *testing.T) { runClientScript(t, script, oracle) })
 			t.Run("troupe", func(t *testing.T) {
-				runClientScript(t, script, cl.nodes[0].addr(), strconv.Itoa(cl.nodes[1].port), strconv.Itoa(cl.nodes[2].port))
+				runClientScript(t, script, cl.nodes[0].addr(), strconv.Itoa(cl.nodes[1].port),
+					strconv.Itoa(cl.nodes[2].port))
 			})
 		})
 	}

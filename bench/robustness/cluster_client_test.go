@@ -21,7 +21,8 @@ import (
 type redirections struct{ count atomic.Int64 }
 
 func (r *redirections) observe(err error) {
-	if err != nil && (redis.HasErrorPrefix(err, "MOVED") || redis.HasErrorPrefix(err, "ASK") || redis.HasErrorPrefix(err, "CROSSSLOT")) {
+	if err != nil && (redis.HasErrorPrefix(err, "MOVED") || redis.HasErrorPrefix(err, "ASK") ||
+		redis.HasErrorPrefix(err, "CROSSSLOT")) {
 		r.count.Add(1)
 	}
 }
@@ -51,7 +52,8 @@ func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirec
 	t.Helper()
 	seen := &redirections{}
 	c := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: []string{n.clusterModeAddr()}, MaxRedirects: -1, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
+		Addrs: []string{n.clusterModeAddr()}, MaxRedirects: -1, MaxRetries: -1, ReadTimeout: waitTimeout,
+		ContextTimeoutEnabled: true,
 		NewClient: func(o *redis.Options) *redis.Client {
 			c := redis.NewClient(o)
 			c.AddHook(seen)
@@ -73,9 +75,15 @@ func TestClusterModeClients(t *testing.T) {
 			last := cl.nodes[count-1]
 			t.Run("redis-cli", func(t *testing.T) { checkRedisCLIClusterMode(t, cl) })
 			t.Run("go-redis", func(t *testing.T) { checkGoRedisClusterMode(t, cl) })
-			t.Run("ioredis", func(t *testing.T) { runClientScript(t, "ioredis-cluster.js", last.clusterModeAddr(), nodes) })
-			t.Run("redis-py", func(t *testing.T) { runClientScript(t, "redis-py-cluster.py", last.clusterModeAddr(), nodes) })
-			t.Run("socket.io", func(t *testing.T) { runClientScript(t, "socketio.js", last.clusterModeAddr(), "cluster") })
+			t.Run("ioredis", func(t *testing.T) {
+				runClientScript(t, "ioredis-cluster.js", last.clusterModeAddr(), nodes)
+			})
+			t.Run("redis-py", func(t *testing.T) {
+				runClientScript(t, "redis-py-cluster.py", last.clusterModeAddr(), nodes)
+			})
+			t.Run("socket.io", func(t *testing.T) {
+				runClientScript(t, "socketio.js", last.clusterModeAddr(), "cluster")
+			})
 			t.Run("ioredis standalone", func(t *testing.T) { runClientScript(t, "ioredis.js", last.addr()) })
 			t.Run("node-redis with client-side caching", func(t *testing.T) {
 				runClientScript(t, "node-redis-cache.js", last.addr(), strconv.Itoa(cl.nodes[0].port))
@@ -90,7 +98,9 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 	const keys = 300
 	c, seen := newClusterModeClient(t, cl.nodes[len(cl.nodes)-1])
 	ctx := testContext(t)
-	if err := c.ForEachMaster(ctx, func(ctx context.Context, m *redis.Client) error { return m.FlushAll(ctx).Err() }); err != nil {
+	if err := c.ForEachMaster(ctx, func(ctx context.Context, m *redis.Client) error {
+		return m.FlushAll(ctx).Err()
+	}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -100,7 +110,8 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 		expectEqual(t, "set", "OK")(c.Set(ctx, key, i, 0).Result())
 		primary := st.Node(st.Shards[int(slot.Of([]byte(key)))*len(st.Shards)/slotCount].Primary)
 		master, err := c.MasterForKey(ctx, key)
-		if want := net.JoinHostPort(primary.Host, strconv.Itoa(primary.ClusterModePort)); err != nil || master.Options().Addr != want {
+		if want := net.JoinHostPort(primary.Host, strconv.Itoa(primary.ClusterModePort)); err != nil ||
+			master.Options().Addr != want {
 			t.Fatalf("%s was routed to %v (%v), but its primary is %s", key, master, err, want)
 		}
 	}
@@ -187,7 +198,8 @@ func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
 	}
 	session.WriteString("MSET a 1 b 2 c 3\nMGET a b c\nDEL a b c\n")
 	out := runRedisTool(t, "redis-cli", addr, session.String(), "-c")
-	if strings.Contains(out, "Redirected") || strings.Contains(out, "MOVED") || !strings.HasSuffix(out, "49\nOK\n1\n2\n3\n3\n") {
+	if strings.Contains(out, "Redirected") || strings.Contains(out, "MOVED") ||
+		!strings.HasSuffix(out, "49\nOK\n1\n2\n3\n3\n") {
 		t.Errorf("redis-cli -c:\n%s", out)
 	}
 	out = runRedisTool(t, "redis-cli", addr, "", "--cluster", "check", addr)
@@ -196,7 +208,8 @@ func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
 			t.Errorf("redis-cli --cluster check did not print %q:\n%s", want, out)
 		}
 	}
-	if out := runRedisTool(t, "redis-cli", addr, "", "--cluster", "call", addr, "PING"); strings.Count(out, "PONG") != len(cl.nodes) {
+	if out := runRedisTool(t, "redis-cli", addr, "", "--cluster", "call", addr, "PING"); strings.Count(out,
+		"PONG") != len(cl.nodes) {
 		t.Errorf("redis-cli --cluster call:\n%s", out)
 	}
 }

@@ -106,7 +106,8 @@ func TestClusterSurvivesKill(t *testing.T) {
 			c.awaitState(others[0], victim, "down")
 			c.awaitState(others[1], victim, "down")
 			t.Logf("detected as down after %v", time.Since(killed))
-			if v, err := others[0].do("GET", q.keys[0]); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
+			if v, err := others[0].do("GET", q.keys[0]); err != nil ||
+				!strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
 				t.Errorf("GET of a key on a node that is down: %s %v", v.Format(), err)
 			}
 			time.Sleep(warmUp)
@@ -139,7 +140,8 @@ func checkLossReported(t *testing.T, from, victim *node, shards int, killed time
 		}
 	}
 	if seen != shards || keys == 0 {
-		t.Errorf("%d shards of %s report data loss, with %d keys in total; want %d shards", seen, victim.name, keys, shards)
+		t.Errorf("%d shards of %s report data loss, with %d keys in total; want %d shards",
+			seen, victim.name, keys, shards)
 	}
 }
 

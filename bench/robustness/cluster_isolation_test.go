@@ -82,13 +82,15 @@ func TestClusterOverNetworkRequiresTLS(t *testing.T) {
 	for _, args := range [][]string{
 		{"--bind", cmp.Or(external, "0.0.0.0"), "--join", "192.0.2.2"},
 		{"--advertise", "192.0.2.1", "--join", "192.0.2.2"},
-		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret", "a secret does not encrypt traffic"},
+		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret",
+			"a secret does not encrypt traffic"},
 	} {
 		p := startTroupe(t, append(args, "--port", "0")...)
 		code, out := p.exitCode(t), p.stderr.String()
 		for _, want := range []string{"--tls-cert", "--insecure"} {
 			if code != 1 || p.stdout.String() != "" || !strings.Contains(out, want) {
-				t.Errorf("%v exited with %d, want 1 and a mention of %s: %q %q", args, code, want, p.stdout.String(), out)
+				t.Errorf("%v exited with %d, want 1 and a mention of %s: %q %q",
+					args, code, want, p.stdout.String(), out)
 			}
 		}
 	}
@@ -136,7 +138,8 @@ func externalAddress() string {
 func TestDevCluster(t *testing.T) {
 	t.Parallel()
 	first := consecutivePorts(t, 3)
-	p := startTroupe(t, "dev", "--nodes", "3", "--port", strconv.Itoa(first), "--cluster", "dev-"+strconv.Itoa(os.Getpid()))
+	p := startTroupe(t, "dev", "--nodes", "3", "--port", strconv.Itoa(first), "--cluster",
+		"dev-"+strconv.Itoa(os.Getpid()))
 	var all []*client.Conn
 	for i := range 3 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+i))

@@ -49,14 +49,17 @@ func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 	}
 	expectLoading(t, early, "loading:1")
 	c.await("a reason", func() string {
-		if got := do(t, early, "PING"); !strings.Contains(got, c.nodes[1].gossipAddr()) && !strings.Contains(got, "1 of 2 nodes") {
+		if got := do(t, early, "PING"); !strings.Contains(got, c.nodes[1].gossipAddr()) &&
+			!strings.Contains(got, "1 of 2 nodes") {
 			return got
 		}
 		return ""
 	})
 	c.start(c.nodes[1])
 	first.awaitStart()
-	for _, tc := range [][2]string{{"SET a 1", "+OK"}, {"GET a", `"1"`}, {"MSET a 1 b 2", "+OK"}, {"CLIENT GETNAME", `"early"`}} {
+	for _, tc := range [][2]string{
+		{"SET a 1", "+OK"}, {"GET a", `"1"`}, {"MSET a 1 b 2", "+OK"}, {"CLIENT GETNAME", `"early"`},
+	} {
 		if got := do(t, early, strings.Fields(tc[0])...); got != tc[1] {
 			t.Errorf("%s: %s, want %s", tc[0], got, tc[1])
 		}

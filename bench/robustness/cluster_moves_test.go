@@ -94,7 +94,8 @@ func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 				})
 				for j, r := range got {
 					if err != nil || r.Val() != int64(j+1) {
-						t.Errorf("pipeline of SET 0 and INCRs through %s: INCR number %d replied %d %v", via.name, j+1, r.Val(), err)
+						t.Errorf("pipeline of SET 0 and INCRs through %s: INCR number %d replied %d %v",
+							via.name, j+1, r.Val(), err)
 						return
 					}
 				}
@@ -267,7 +268,8 @@ func recordClusterHistory(t *testing.T, addrs []string, seed uint64) []porcupine
 		clients[i] = &historyClient{
 			ctx: ctx, id: i, keys: keys, start: start, rand: rand.New(rand.NewPCG(seed, uint64(i))),
 			client: redis.NewClient(&redis.Options{
-				Addr: addrs[i%len(addrs)], PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
+				Addr: addrs[i%len(addrs)], PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout,
+				ContextTimeoutEnabled: true,
 			}),
 		}
 		defer clients[i].client.Close()

@@ -46,7 +46,8 @@ func TestClusterQuickStart(t *testing.T) {
 		return p.stdout.String()
 	}
 	if _, err := exec.LookPath("redis-cli"); err == nil {
-		if got := runRedisTool(t, "redis-cli", c.nodes[1].addr(), "", "MSET", "a", "1", "b", "2", "c", "3"); got != "OK\n" {
+		if got := runRedisTool(t, "redis-cli", c.nodes[1].addr(), "", "MSET", "a", "1", "b", "2", "c",
+			"3"); got != "OK\n" {
 			t.Errorf("MSET: %s", got)
 		}
 	} else {
@@ -54,7 +55,8 @@ func TestClusterQuickStart(t *testing.T) {
 	}
 	expectABC := func(n *node) {
 		t.Helper()
-		if got := do(t, dial(t, n.addr()), "MGET", "a", "b", "c"); !strings.Contains(got, `"1"`) || !strings.Contains(got, `"2"`) || !strings.Contains(got, `"3"`) {
+		if got := do(t, dial(t, n.addr()), "MGET", "a", "b", "c"); !strings.Contains(got, `"1"`) ||
+			!strings.Contains(got, `"2"`) || !strings.Contains(got, `"3"`) {
 			t.Errorf("MGET at %s: %s", n.name, got)
 		}
 	}
@@ -100,7 +102,9 @@ func TestQuickStartSurvivesKill(t *testing.T) {
 	c := &cluster{t: t}
 	t.Cleanup(c.checkAndStop)
 	for i := range 3 {
-		c.nodes = append(c.nodes, &node{c: c, name: fmt.Sprintf("127.0.0.1-%d", 6379+i), host: "127.0.0.1", port: 6379 + i, process: startTroupe(t)})
+		c.nodes = append(c.nodes, &node{
+			c: c, name: fmt.Sprintf("127.0.0.1-%d", 6379+i), host: "127.0.0.1", port: 6379 + i, process: startTroupe(t),
+		})
 	}
 	c.matchProcessesToPorts()
 	c.awaitBalanced(c.nodes...)
@@ -206,7 +210,8 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		cut := time.Now()
 		mode.apply(fabric.cut, isolated, others)
 		c.await("the minority to reject commands", func() string {
-			if v, err := isolated.do("GET", untouched); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
+			if v, err := isolated.do("GET", untouched); err != nil ||
+				!strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
 				return fmt.Sprint(v.Format(), err)
 			}
 			return ""
@@ -214,7 +219,8 @@ func runPartitions(t *testing.T, connect func(*testing.T, *cluster) network, mod
 		refusedAfter := time.Since(cut)
 		c.awaitState(others[0], isolated, "down")
 		c.awaitState(others[1], isolated, "down")
-		t.Logf("%s: the minority rejected commands after %v; the majority detected the partition after %v", mode.name, refusedAfter, time.Since(cut))
+		t.Logf("%s: the minority rejected commands after %v; the majority detected the partition after %v",
+			mode.name, refusedAfter, time.Since(cut))
 		if refusedAfter > replyTimeout {
 			t.Errorf("%s: the minority kept serving for %v", mode.name, refusedAfter)
 		}

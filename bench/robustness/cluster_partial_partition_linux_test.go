@@ -42,7 +42,8 @@ func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) networ
 		c.await(n.name+" to report the partition", func() string {
 			p := startTroupe(t, "cluster", "status", "--host", n.host, "--port", fmt.Sprint(n.port), "--pass", c.pass)
 			p.exitCode(t)
-			if out := p.stdout.String(); !strings.Contains(out, "reach") || !strings.Contains(out, "firewalls") || strings.Contains(out, "cluster remove") {
+			if out := p.stdout.String(); !strings.Contains(out, "reach") || !strings.Contains(out, "firewalls") ||
+				strings.Contains(out, "cluster remove") {
 				return out + p.stderr.String()
 			}
 			return ""

@@ -79,7 +79,8 @@ func (n *node) expectStartupFailure(mentions ...string) {
 		n.c.t.Errorf("%s: exit code %d", n.name, code)
 	}
 	lines := strings.Split(strings.TrimSpace(n.stderr.String()), "\n")
-	if last := lines[len(lines)-1]; !strings.HasPrefix(last, "troupe: ") || slices.ContainsFunc(mentions, func(w string) bool { return !strings.Contains(last, w) }) {
+	if last := lines[len(lines)-1]; !strings.HasPrefix(last, "troupe: ") ||
+		slices.ContainsFunc(mentions, func(w string) bool { return !strings.Contains(last, w) }) {
 		n.c.t.Errorf("%s printed:\n%s\nwant a final line containing %q", n.name, n.stderr.String(), mentions)
 	}
 }

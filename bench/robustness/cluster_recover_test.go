@@ -47,7 +47,8 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 		}
 		return ""
 	})
-	if v, err := survivor.do("TROUPE", "RECOVER", "YES"); err != nil || !strings.Contains(string(v.Text), "nothing to recover") {
+	if v, err := survivor.do("TROUPE", "RECOVER", "YES"); err != nil ||
+		!strings.Contains(string(v.Text), "nothing to recover") {
 		t.Errorf("RECOVER on a healthy cluster: %s, %v", v.Text, err)
 	}
 	c.nodes[0].kill()
@@ -60,12 +61,15 @@ func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 		}
 		return ""
 	})
-	if v, err := survivor.do("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which will be permanently lost", 16-shards)) {
+	if v, err := survivor.do("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text),
+		fmt.Sprintf(" keys in %d shards, which will be permanently lost", 16-shards)) {
 		t.Errorf("without YES: %s, %v", v.Text, err)
 	}
 	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	c.await("all shards to be available", func() string {
-		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool { return !s.Up }) {
+		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool {
+			return !s.Up
+		}) {
 			return "some shards are unavailable"
 		}
 		return ""

@@ -69,10 +69,13 @@ func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 	via, to := others[1], others[2]
 	c.awaitState(via, leader, "down")
 	c.awaitState(via, others[0], "down")
-	if v, err := via.do("GET", leaderKey); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") || !strings.Contains(string(v.Text), "on its disk") {
+	if v, err := via.do("GET", leaderKey); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") ||
+		!strings.Contains(string(v.Text), "on its disk") {
 		t.Errorf("GET of a key on a node that is down: %s, %v", v.Text, err)
 	}
-	shard := slices.IndexFunc(via.mustStatus().Shards, func(s session.ShardStatus) bool { return s.Primary == memberOf(via.mustStatus(), via.name).Number })
+	shard := slices.IndexFunc(via.mustStatus().Shards, func(s session.ShardStatus) bool {
+		return s.Primary == memberOf(via.mustStatus(), via.name).Number
+	})
 	via.mustDo("TROUPE", "MOVE", fmt.Sprint(shard), to.name)
 	c.await("a shard to move with three of five nodes up", func() string {
 		if s := to.mustStatus().Shards[shard]; s.Primary != memberOf(to.mustStatus(), to.name).Number {

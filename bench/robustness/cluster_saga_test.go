@@ -184,8 +184,10 @@ func (l *appendWorkload) checkAtomicity(victim, via *node) {
 				}
 			}
 		}
-		if in != 0 && in != remaining || t.outcome == txnCommitted && in != remaining || t.outcome == txnRejected && in != 0 {
-			l.c.t.Errorf("transaction %s on %v (%s) appears in %d of its %d surviving lists", t.tag, t.lists, t.outcome, in, remaining)
+		if in != 0 && in != remaining || t.outcome == txnCommitted && in != remaining ||
+			t.outcome == txnRejected && in != 0 {
+			l.c.t.Errorf("transaction %s on %v (%s) appears in %d of its %d surviving lists",
+				t.tag, t.lists, t.outcome, in, remaining)
 		}
 	}
 	l.c.t.Logf("transaction outcomes: %v", count)

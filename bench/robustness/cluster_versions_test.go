@@ -47,7 +47,8 @@ func TestMixedVersions(t *testing.T) {
 				t.Errorf("%s: %s, %s, want %s", m.name, v1, v2, v)
 			}
 		}
-		if got := n.mustDo("EVAL", "redis.call('SET', KEYS[1], 'e'); return redis.call('INCR', KEYS[2])", "2", oldKey, "n"); got != fmt.Sprint(i+1) {
+		if got := n.mustDo("EVAL", "redis.call('SET', KEYS[1], 'e'); return redis.call('INCR', KEYS[2])", "2", oldKey,
+			"n"); got != fmt.Sprint(i+1) {
 			t.Errorf("EVAL: %s", got)
 		}
 		n.mustDo("CLIENT", "LIST")

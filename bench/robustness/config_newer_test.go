@@ -61,7 +61,8 @@ func TestStockConfigOfRedis8(t *testing.T) {
 	target.StartRedis8(t).Kill() // This skips the test if the server is not installed.
 	path := filepath.Join(filepath.Dir(os.Getenv(target.Redis8Env)), "..", "etc", "redis.conf")
 	dir := t.TempDir()
-	p := launch(t, useFileSavePoints, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "", "--daemonize", "no")
+	p := launch(t, useFileSavePoints, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "",
+		"--daemonize", "no")
 	if p.addr(t); !strings.Contains(p.stdout.String(), "array-slice-size has no effect") {
 		t.Errorf("the node does not report array-slice-size:\n%s", p.stdout.String())
 	}
@@ -75,7 +76,8 @@ func TestACLFileOfNewerServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := writeFile(t, t.TempDir(), "users.acl", "")
 			source := dial(t, start(t, "--aclfile", path).Addr)
-			do(t, source, "ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all", "-hexpire", "-del", "(~other +get +httl)")
+			do(t, source, "ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all", "-hexpire", "-del",
+				"(~other +get +httl)")
 			all, err := source.Do(waitTimeout, "COMMAND", "LIST")
 			if err != nil {
 				t.Fatal(err)

@@ -49,14 +49,17 @@ func configOf(t *testing.T, c *client.Conn) map[string]string {
 
 // expectAppliedOrReported checks that each directive in a file either has the same value as in Redis or is mentioned in
 // the node's output.
-func expectAppliedOrReported(t *testing.T, path, output string, troupeConfig, redisConfig map[string]string, except ...string) {
+func expectAppliedOrReported(
+	t *testing.T, path, output string, troupeConfig, redisConfig map[string]string, except ...string,
+) {
 	t.Helper()
 	directives, err := conf.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range directives {
-		if troupeConfig[d.Name] != redisConfig[d.Name] && !strings.Contains(output, d.Location()+": ") && !slices.Contains(except, d.Name) {
+		if troupeConfig[d.Name] != redisConfig[d.Name] && !strings.Contains(output, d.Location()+": ") &&
+			!slices.Contains(except, d.Name) {
 			t.Errorf("%s: %s is %q, but %q in Redis", d.Location(), d.Name, troupeConfig[d.Name], redisConfig[d.Name])
 		}
 	}
@@ -71,7 +74,9 @@ func TestDebianConfig(t *testing.T) {
 		t.Skip("set TROUPE_DEBIAN_CONF to a copy of Debian's redis.conf")
 	}
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
-	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port}
+	args := []string{
+		path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port,
+	}
 	log, pidfile := filepath.Join(dir, "node.log"), filepath.Join(dir, "pid")
 	if p := launch(t, useFileSavePoints, args...); p.exitCode(t) != 0 {
 		t.Fatal(p.stdout.String(), p.stderr.String())
@@ -83,14 +88,17 @@ func TestDebianConfig(t *testing.T) {
 	}
 	daemon, _ := os.FindProcess(pid) // FindProcess never fails on Unix
 	defer func() { _ = daemon.Kill() }()
-	if p := launch(t, useFileSavePoints, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 || readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
+	if p := launch(t, useFileSavePoints, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 ||
+		readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
 		t.Errorf("a second instance printed: %s", p.stderr.String())
 	}
 	// redis-server opens the log file named in its config before it reads its flags, so give it a copy without the
 	// system paths.
-	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(readFileOrEmpty(path))
+	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ",
+		"\n#").Replace(readFileOrEmpty(path))
 	redis, c := target.StartRedis(t, writeFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
-	expectAppliedOrReported(t, path, readFileOrEmpty(log), configOf(t, c), configOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize")
+	expectAppliedOrReported(t, path, readFileOrEmpty(log), configOf(t, c), configOf(t, dial(t, redis.Addr)), "port",
+		"dir", "logfile", "pidfile", "daemonize")
 
 	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // simulate logrotate
 		t.Fatal(err)
@@ -111,8 +119,10 @@ func TestEveryDirective(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	writeFile(t, dir, "1.more", "  client-output-buffer-limit pubsub 1mb 1k 5\nshutdown-on-sigint force nosave\n")
-	writeFile(t, dir, "2.more", "dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
-	path := writeFile(t, dir, "redis.conf", "# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
+	writeFile(t, dir, "2.more",
+		"dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
+	path := writeFile(t, dir, "redis.conf",
+		"# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
 	first := target.StartRedis(t, path)
 	c := dial(t, first.Addr)
 	for name, value := range configOf(t, c) {
@@ -120,7 +130,8 @@ func TestEveryDirective(t *testing.T) {
 		if n, err := strconv.Atoi(value); err == nil {
 			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
 		}
-		if other != "" && !strings.HasPrefix(name, "tls-") && !slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients"}, name) {
+		if other != "" && !strings.HasPrefix(name, "tls-") &&
+			!slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients"}, name) {
 			do(t, c, "CONFIG", "SET", name, other) // Redis rejects some of the values
 		}
 	}
@@ -138,7 +149,8 @@ func TestEveryDirective(t *testing.T) {
 	}
 
 	do(t, c, "ACL", "SETUSER", "app", "on", ">pw", "~a'b", "+get", "(~c +set)")
-	do(t, c, "CONFIG", "SET", "save", "5000 6", "lua-time-limit", "77", "client-output-buffer-limit", "normal 1gb 0 0", "notify-keyspace-events", "")
+	do(t, c, "CONFIG", "SET", "save", "5000 6", "lua-time-limit", "77", "client-output-buffer-limit", "normal 1gb 0 0",
+		"notify-keyspace-events", "")
 	if got := do(t, c, "CONFIG", "REWRITE"); got != "+OK" || !strings.HasPrefix(readFileOrEmpty(path), "# kept\n") {
 		t.Fatalf("%s\n%s", got, readFileOrEmpty(path))
 	}
@@ -178,13 +190,17 @@ func TestInvalidConfigPreventsStartup(t *testing.T) {
 func TestServiceSettings(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
-	path := writeFile(t, dir, "a.conf", fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
-		"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port, writeFile(t, dir, "secret", "s3cret\n")))
-	p := launch(t, []string{"TROUPE_SLOWLOG_MAX_LEN=200", "TROUPE_BUSY_REPLY_THRESHOLD=200"}, "node", path, "--lua-time-limit", "300")
+	path := writeFile(t, dir, "a.conf",
+		fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
+			"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port,
+			writeFile(t, dir, "secret", "s3cret\n")))
+	p := launch(t, []string{"TROUPE_SLOWLOG_MAX_LEN=200", "TROUPE_BUSY_REPLY_THRESHOLD=200"}, "node", path,
+		"--lua-time-limit", "300")
 	eventually(t, "the node to start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
 	c := dial(t, "127.0.0.1:"+port)
 	do(t, c, "AUTH", "s3cret")
-	if s := configOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+s["requirepass"] != "10020030010s3cret" {
+	if s := configOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+
+		s["requirepass"] != "10020030010s3cret" {
 		t.Errorf("unexpected settings: %v", s)
 	}
 	do(t, c, "CONFIG", "SET", "requirepass", "s3cret2")
@@ -199,7 +215,8 @@ func TestServiceSettings(t *testing.T) {
 			t.Errorf("invalid JSON: %s", line)
 		}
 	}
-	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") || !strings.Contains(output, "a.conf:4: hz has no effect") {
+	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") ||
+		!strings.Contains(output, "a.conf:4: hz has no effect") {
 		t.Errorf("unexpected log or config file:\n%s", all)
 	}
 }

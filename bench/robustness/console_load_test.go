@@ -76,7 +76,8 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 
 	start := time.Now()
 	stop := startReadLoad(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
-	t.Logf("a key with 20%% of the load topped the list after %v", p.awaitText("#hot-keys tbody tr:first-child", "user:0").Round(time.Millisecond))
+	t.Logf("a key with 20%% of the load topped the list after %v",
+		p.awaitText("#hot-keys tbody tr:first-child", "user:0").Round(time.Millisecond))
 	if err := a.client(1).HGetAll(t.Context(), "cart:7").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +133,8 @@ func TestConsoleShowsTasks(t *testing.T) {
 	p.awaitText("h2", "The shards are balanced.")
 
 	keys, client := keyPerShard(b)[:6], a.client(1)
-	if err := client.HotKeysStart(t.Context(), &redis.HotKeysStartArgs{Metrics: []redis.HotKeysMetric{redis.HotKeysMetricCPU}, Count: 3}).Err(); err != nil {
+	if err := client.HotKeysStart(t.Context(),
+		&redis.HotKeysStartArgs{Metrics: []redis.HotKeysMetric{redis.HotKeysMetricCPU}, Count: 3}).Err(); err != nil {
 		t.Fatal(err)
 	}
 	defer startReadLoad(b, func(i int) string { return keys[i%len(keys)] })()
@@ -144,7 +146,8 @@ func TestConsoleShowsTasks(t *testing.T) {
 	p.awaitText("main", "moved from n2 to n1: "+reason)
 	c.await("the reason to be logged and HOTKEYS to include the other node's keys", func() string {
 		hot, err := client.HotKeysGet(t.Context()).Result()
-		if err != nil || len(hot.ByCPUTime) != 3 || !strings.HasPrefix(hot.ByCPUTime[0].Key, "busy:") || !strings.Contains(a.stderr.String()+b.stderr.String(), reason) {
+		if err != nil || len(hot.ByCPUTime) != 3 || !strings.HasPrefix(hot.ByCPUTime[0].Key, "busy:") ||
+			!strings.Contains(a.stderr.String()+b.stderr.String(), reason) {
 			return fmt.Sprint(hot, err)
 		}
 		return ""
@@ -152,7 +155,8 @@ func TestConsoleShowsTasks(t *testing.T) {
 
 	p.open("tasks")
 	p.awaitText("h2", "No tasks are running.")
-	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".task:has(.progress)")?.innerText }).observe(document.body, { subtree: true, childList: true, characterData: true })`)
+	p.eval(`new MutationObserver(() => { window.bars += document.querySelector(".task:has(.progress)")?.innerText ` +
+		`}).observe(document.body, { subtree: true, childList: true, characterData: true })`)
 	a.mustDo("TROUPE", "DRAIN", b.name)
 	p.awaitText(".screen-header", "n2 is drained and safe to stop.")
 	for _, want := range []string{"Drain n2", "The node is leaving", " s left"} {

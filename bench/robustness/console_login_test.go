@@ -19,7 +19,8 @@ func TestConsoleLogin(t *testing.T) {
 	n.mustDo("ACL", "SETUSER", "one", "on", ">p", "~app1:*", "+@read", "+info")
 	p := openTab(t, n.consoleURL()+"/#keys")
 	p.awaitText("#login", "Log in as a user")
-	p.do(chromedp.Focus("[name=user]"), chromedp.KeyEvent("one"), chromedp.Focus("[name=password]"), chromedp.KeyEvent("p\r"))
+	p.do(chromedp.Focus("[name=user]"), chromedp.KeyEvent("one"), chromedp.Focus("[name=password]"),
+		chromedp.KeyEvent("p\r"))
 	p.awaitText(".keys", "app1:mine")
 	if text := p.eval("document.body.innerText"); strings.Contains(text, "theirs") {
 		t.Errorf("the console shows another user's key:\n%s", text)

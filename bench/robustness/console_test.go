@@ -20,7 +20,8 @@ import (
 func (n *node) consoleURL() string {
 	n.c.t.Helper()
 	var all []stats.Node
-	if err := json.Unmarshal([]byte(n.mustDo("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))), &all); err != nil {
+	if err := json.Unmarshal([]byte(n.mustDo("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))),
+		&all); err != nil {
 		n.c.t.Fatal(err)
 	}
 	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
@@ -44,23 +45,27 @@ func TestConsoleReportsFailures(t *testing.T) {
 	}
 
 	// Record every headline in the page, because on a busy machine the test may miss a brief one.
-	p.eval(`import("/state.js").then(s => s.headline.subscribe(f => document.head.append(Object.assign(document.createElement("headline"), {innerText: f.summary}))))`)
+	p.eval(`import("/state.js").then(s => s.headline.subscribe(f => ` +
+		`document.head.append(Object.assign(document.createElement("headline"), {innerText: f.summary}))))`)
 	p.awaitText("headline", "The cluster is healthy")
 	victim.kill()
-	t.Logf("the console reported the failure %v after the node was killed", p.awaitText("headline", "are unavailable").Round(time.Millisecond))
+	t.Logf("the console reported the failure %v after the node was killed",
+		p.awaitText("headline", "are unavailable").Round(time.Millisecond))
 	if title := p.eval(`document.title.endsWith(document.querySelector("h1").innerText)`); title != "true" {
 		t.Error("the page title does not match the headline")
 	}
 	p.awaitText("h1", victim.name+" is down. All data is available.")
 	master := fmt.Sprintf("%s %s %d", victim.name, victim.host, victim.port)
-	for _, want := range []string{"+sdown: master " + master, "+odown: master " + master, "+failover-end: master " + master, "+switch-master: " + master + " 127.0.0.1 "} {
+	for _, want := range []string{"+sdown: master " + master, "+odown: master " + master,
+		"+failover-end: master " + master, "+switch-master: " + master + " 127.0.0.1 "} {
 		for got, err := any(nil), error(nil); !strings.Contains(fmt.Sprint(got), want); {
 			if got, err = sentinel.ReceiveTimeout(t.Context(), waitTimeout); err != nil {
 				t.Fatalf("Sentinel's %s: %v", want, err)
 			}
 		}
 	}
-	if out := outputOf(t, "cluster", "status", "--port", fmt.Sprint(a.port)); !strings.HasPrefix(out, victim.name+" is down. All data is available.") {
+	if out := outputOf(t, "cluster", "status", "--port", fmt.Sprint(a.port)); !strings.HasPrefix(out,
+		victim.name+" is down. All data is available.") {
 		t.Errorf("troupe cluster status does not match the console: %s", out)
 	}
 
@@ -118,7 +123,8 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 		t.Errorf("DBSIZE is %s, want 0", got)
 	}
 
-	command := p.eval(`[...document.querySelectorAll("[data-command]")].map(e => e.dataset.command).find(c => c.includes("DRAIN ` + b.name + `"))`)
+	command := p.eval(`[...document.querySelectorAll("[data-command]")].map(e => e.dataset.command).find(c => ` +
+		`c.includes("DRAIN ` + b.name + `"))`)
 	p.do(chromedp.KeyEvent("\x1b"), chromedp.KeyEvent("u"))
 	p.awaitText("#lock", "Write access")
 	p.typeCommand("SET k 1")
@@ -157,7 +163,8 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	p.awaitText(".key-value dl", "Ada")
 	p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent("p"))
 	p.awaitText("table", "HGETALL user:*")
-	for _, screen := range []struct{ key, shows string }{{"c", "catalog leader"}, {"i", "console"}, {"t", "No tasks are running."}, {"l", "Logs from all nodes."}, {"s", "maxmemory"}, {"o", "Commands"}} {
+	for _, screen := range []struct{ key, shows string }{{"c", "catalog leader"}, {"i", "console"},
+		{"t", "No tasks are running."}, {"l", "Logs from all nodes."}, {"s", "maxmemory"}, {"o", "Commands"}} {
 		p.do(chromedp.KeyEvent("g"), chromedp.KeyEvent(screen.key))
 		p.awaitText("main", screen.shows)
 	}
@@ -204,6 +211,8 @@ func TestConsoleScreenshot(t *testing.T) {
 
 // manyNodesScript feeds a cluster of 64 nodes and 1,024 shards to the console's Cluster screen. It returns the number
 // of node names shown and the median update time in milliseconds.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
 	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), in_sync: [(i + 1) % 64 + 1] }))
@@ -237,9 +246,11 @@ func TestConsoleManyNodes(t *testing.T) {
 	}
 
 	// The whole console must be served by its node and be smaller than 100 KB.
-	t.Logf("first paint after %s ms", p.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
+	t.Logf("first paint after %s ms",
+		p.eval(`Math.round(performance.getEntriesByName("first-contentful-paint")[0]?.startTime)`))
 	const files = `performance.getEntries().filter(e => e.initiatorType && e.initiatorType != "fetch")`
-	if size, _ := strconv.Atoi(p.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 || size > 100_000 {
+	if size, _ := strconv.Atoi(p.eval(files + `.reduce((sum, e) => sum + e.transferSize, 0)`)); size < 10_000 ||
+		size > 100_000 {
 		t.Errorf("the page is %d bytes", size)
 	}
 	if foreign := p.eval(files + `.map(e => e.name).filter(name => !name.startsWith(location.origin))`); foreign != "" {

@@ -15,10 +15,12 @@ import (
 
 // useSmallDisk gives the node a private file system of size MB, with a file named filler that occupies filler MB.
 func useSmallDisk(n *node, size, filler int) {
-	script := fmt.Sprintf(`mount -t tmpfs -o size=%dm small "$0" && head -c %dM /dev/zero >"$0/filler" && exec "$@"`, size, filler)
+	script := fmt.Sprintf(`mount -t tmpfs -o size=%dm small "$0" && head -c %dM /dev/zero >"$0/filler" && exec "$@"`,
+		size, filler)
 	n.wrap = func(cmd *exec.Cmd) {
 		path, _ := exec.LookPath("unshare")
-		cmd.Args = append([]string{"unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, n.dir}, cmd.Args...)
+		cmd.Args = append([]string{"unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, n.dir},
+			cmd.Args...)
 		cmd.Path = path
 	}
 }
@@ -27,7 +29,8 @@ func useSmallDisk(n *node, size, filler int) {
 // is freed. It must not lose acknowledged writes or its cluster membership.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	if out, err := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "x", t.TempDir()).CombinedOutput(); err != nil {
+	if out, err := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "x",
+		t.TempDir()).CombinedOutput(); err != nil {
 		t.Skipf("cannot mount a tmpfs on this machine: %v: %s", err, out)
 	}
 	c := newCluster(t, 1)
@@ -61,7 +64,8 @@ func TestFullDisk(t *testing.T) {
 	if err := client.Get(t.Context(), "key0").Err(); err != nil {
 		t.Errorf("read with a full disk: %v", err)
 	}
-	if err := os.Remove(filepath.Join(fmt.Sprintf("/proc/%d/root", n.cmd.Process.Pid), n.dir, "filler")); errors.Is(err, os.ErrPermission) {
+	if err := os.Remove(filepath.Join(fmt.Sprintf("/proc/%d/root", n.cmd.Process.Pid), n.dir, "filler")); errors.Is(err,
+		os.ErrPermission) {
 		t.Skip("cannot access the node's file system on this machine")
 	} else if err != nil {
 		t.Fatal(err)

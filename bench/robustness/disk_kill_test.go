@@ -43,7 +43,8 @@ const durabilityWriters = 6
 func newDurabilityWorkload(t *testing.T, c *cluster) *durabilityWorkload {
 	l := &durabilityWorkload{t: t, c: c}
 	for i := range durabilityWriters {
-		l.writers = append(l.writers, &durabilityWriter{id: i, client: c.nodes[i%len(c.nodes)].client(1), ackedAppends: map[int]bool{}})
+		l.writers = append(l.writers,
+			&durabilityWriter{id: i, client: c.nodes[i%len(c.nodes)].client(1), ackedAppends: map[int]bool{}})
 	}
 	return l
 }
@@ -113,7 +114,8 @@ func (l *durabilityWorkload) check() {
 	for _, w := range l.writers {
 		ctx, from := l.t.Context(), l.c.nodes[(w.id+1)%len(l.c.nodes)].client(1)
 		if n, _ := from.Get(ctx, w.key("counter")).Int(); n < w.ackedIncrs || n > w.ackedIncrs+w.unknownIncrs {
-			l.t.Errorf("%s is %d, but %d increments were acknowledged and %d have an unknown outcome", w.key("counter"), n, w.ackedIncrs, w.unknownIncrs)
+			l.t.Errorf("%s is %d, but %d increments were acknowledged and %d have an unknown outcome",
+				w.key("counter"), n, w.ackedIncrs, w.unknownIncrs)
 		}
 		list, err := from.LRange(ctx, w.key("list"), 0, -1).Result()
 		if err != nil {
@@ -181,7 +183,8 @@ func killAndCheck(t *testing.T, nodes, rounds int) {
 func (l *durabilityWorkload) report() {
 	acked, unknown := 0, 0
 	for _, w := range l.writers {
-		acked, unknown = acked+w.ackedIncrs+len(w.ackedAppends), unknown+w.unknownIncrs+len(w.appended)-len(w.ackedAppends)
+		acked, unknown = acked+w.ackedIncrs+len(w.ackedAppends), unknown+w.unknownIncrs+len(w.appended)-
+			len(w.ackedAppends)
 	}
 	l.t.Logf("%d increments and pushes were acknowledged; %d had an unknown outcome", acked, unknown)
 }

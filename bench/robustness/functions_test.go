@@ -55,7 +55,8 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	ctx, won := testContext(t), make(chan int, len(c.nodes))
 	var wg sync.WaitGroup
 	for i, n := range c.nodes {
-		client, slots := n.client(1), redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
+		client, slots :=
+			n.client(1), redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
 		defer slots.Close()
 		wg.Go(func() {
 			if client.FunctionLoad(ctx, constantLibrary("rival", i)).Err() == nil {
@@ -78,7 +79,8 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 
 // checkRemoteFunctionKill checks that a function running on one node can be inspected and killed from other nodes.
 func checkRemoteFunctionKill(t *testing.T, c *cluster) {
-	c.nodes[0].mustDo("FUNCTION", "LOAD", "#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
+	c.nodes[0].mustDo("FUNCTION", "LOAD",
+		"#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
 	ended := make(chan string, 1)
 	go func() {
 		v, err := c.nodes[0].do("FCALL", "spin", "0")

@@ -63,7 +63,8 @@ func goRedisTypes(t *testing.T, c *redis.Client) {
 	expectEqual(t, "hgetall", map[string]string{"f": "1", "g": "two"})(c.HGetAll(ctx, "types:h").Result())
 	expectEqual[int64](t, "rpush", 3)(c.RPush(ctx, "types:l", "a", "b", "c").Result())
 	expectEqual(t, "lrange", []string{"a", "b", "c"})(c.LRange(ctx, "types:l", 0, -1).Result())
-	expectEqual[int64](t, "zadd", 2)(c.ZAdd(ctx, "types:z", redis.Z{Score: 1.5, Member: "x"}, redis.Z{Score: 1, Member: "y"}).Result())
+	expectEqual[int64](t, "zadd",
+		2)(c.ZAdd(ctx, "types:z", redis.Z{Score: 1.5, Member: "x"}, redis.Z{Score: 1, Member: "y"}).Result())
 	expectEqual(t, "zrange", []redis.Z{{Score: 1, Member: "y"}, {Score: 1.5, Member: "x"}})(
 		c.ZRangeWithScores(ctx, "types:z", 0, -1).Result())
 	expectEqual(t, "zscore", 1.5)(c.ZScore(ctx, "types:z", "x").Result())

@@ -78,7 +78,8 @@ func TestMain(m *testing.M) {
 		return
 	}
 	const minParallel = 3
-	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue && runtime.GOMAXPROCS(0) < minParallel {
+	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue &&
+		runtime.GOMAXPROCS(0) < minParallel {
 		_ = parallel.Value.Set(strconv.Itoa(minParallel))
 	}
 	code := m.Run()
@@ -91,7 +92,9 @@ func TestMain(m *testing.M) {
 // newCluster returns a cluster of n nodes without starting them.
 func newCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, name: fmt.Sprintf("%.30s-%x", strings.ReplaceAll(t.Name(), "/", "-"), rand.Uint64()), flags: flags}
+	c := &cluster{
+		t: t, name: fmt.Sprintf("%.30s-%x", strings.ReplaceAll(t.Name(), "/", "-"), rand.Uint64()), flags: flags,
+	}
 	for range n {
 		added := c.addNode()
 		added.bootstraps = true
@@ -114,7 +117,8 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 func (c *cluster) addNode() *node {
 	c.t.Helper()
 	p := freePorts(c.t, 6)
-	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossipPort: p[1], actorPort: p[2], peerPort: p[3], clusterModePort: p[4], consolePort: p[5]}
+	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossipPort: p[1],
+		actorPort: p[2], peerPort: p[3], clusterModePort: p[4], consolePort: p[5]}
 	if c.assignAddrs != nil {
 		c.assignAddrs(n)
 	}
@@ -135,8 +139,10 @@ func (c *cluster) start(nodes ...*node) {
 
 func (n *node) args() []string {
 	args := []string{
-		"--bind", n.host, "--port", strconv.Itoa(n.port), "--cluster-mode-port", strconv.Itoa(n.clusterModePort), "--gossip-port", strconv.Itoa(n.gossipPort), "--actor-port", strconv.Itoa(n.actorPort),
-		"--peer-port", strconv.Itoa(n.peerPort), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.seeds, ","),
+		"--bind", n.host, "--port", strconv.Itoa(n.port), "--cluster-mode-port", strconv.Itoa(n.clusterModePort),
+		"--gossip-port", strconv.Itoa(n.gossipPort), "--actor-port", strconv.Itoa(n.actorPort),
+		"--peer-port", strconv.Itoa(n.peerPort), "--cluster", n.c.name, "--name", n.name, "--join",
+		strings.Join(n.c.seeds, ","),
 		"--console-port", strconv.Itoa(n.consolePort), "--log-level", "info",
 	}
 	if n.bootstraps {
@@ -396,7 +402,8 @@ func (c *cluster) checkAndStop() {
 		if c.losesData {
 			out = strings.ReplaceAll(out, `level=ERROR msg="data lost"`, "")
 		}
-		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") || strings.Contains(out, "fatal error") {
+		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") ||
+			strings.Contains(out, "fatal error") {
 			c.t.Errorf("%s logged a panic or error", n.name)
 		}
 		if c.t.Failed() {

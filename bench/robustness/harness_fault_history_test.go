@@ -66,7 +66,8 @@ func (d historyEvent) String() string {
 
 // isReadOnly reports whether the event leaves the state unchanged.
 func (d historyEvent) isReadOnly() bool {
-	return d.lost == nil && !slices.ContainsFunc(d.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
+	return d.lost == nil &&
+		!slices.ContainsFunc(d.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
 }
 
 // faultModel extends model with lost keys, unknown outcomes and BLPOP.
@@ -103,7 +104,8 @@ func (s *state) blpop(c command, reply string) bool {
 			return true
 		}
 	}
-	return reply == pending || reply == null && !slices.ContainsFunc(c.keys, func(k int) bool { return s.values[k] != "" })
+	return reply == pending ||
+		reply == null && !slices.ContainsFunc(c.keys, func(k int) bool { return s.values[k] != "" })
 }
 
 // In a faultHistory, keys 0, 1, 4 and 5 are strings, and keys 2 and 3 are lists.
@@ -199,7 +201,8 @@ func (q *faultHistory) record(d historyEvent, reply string, call, end time.Durat
 		q.unknown++
 		end = time.Duration(never)
 	}
-	q.history = append(q.history, porcupine.Operation{ClientId: d.client, Input: d, Call: int64(call), Output: reply, Return: int64(end)})
+	q.history = append(q.history,
+		porcupine.Operation{ClientId: d.client, Input: d, Call: int64(call), Output: reply, Return: int64(end)})
 }
 
 // recordLoss records that keys were lost at some point between since and now.

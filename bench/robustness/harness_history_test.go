@@ -60,5 +60,6 @@ func explainFailure(t *testing.T, m porcupine.Model, h []porcupine.Operation) {
 	for _, o := range historyUntil(h, h[first].Return)[max(0, first-before):] {
 		shown += fmt.Sprintf("%9d … %9d  %v → %v\n", o.Call/1000, o.Return/1000, o.Input, o.Output)
 	}
-	t.Errorf("reply %d is not linearizable (times in µs):\n%v → %v\npreceding operations:\n%s", first, h[first].Input, h[first].Output, shown)
+	t.Errorf("reply %d is not linearizable (times in µs):\n%v → %v\npreceding operations:\n%s",
+		first, h[first].Input, h[first].Output, shown)
 }

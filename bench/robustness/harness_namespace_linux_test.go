@@ -31,7 +31,9 @@ func runInNetworkNamespace(t *testing.T, programs ...string) (inside bool, refus
 			return false, err.Error()
 		}
 	}
-	args := []string{"-test.run=^" + t.Name() + "$", "-test.v", "-seed=" + strconv.FormatUint(*seed, 10), "-churn=" + churn.String()}
+	args := []string{
+		"-test.run=^" + t.Name() + "$", "-test.v", "-seed=" + strconv.FormatUint(*seed, 10), "-churn=" + churn.String(),
+	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], append(args, "-test.timeout="+namespaceTimeout.String())...)
 	cmd.Env = append(os.Environ(), namespaceEnv+"="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}

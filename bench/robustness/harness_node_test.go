@@ -159,7 +159,9 @@ func launch(t testing.TB, env []string, args ...string) *process {
 			p.cmd.Env = append(p.cmd.Env, e)
 		}
 	}
-	isolated := !slices.ContainsFunc(args, func(a string) bool { return a == "dev" || strings.HasPrefix(a, "--cluster") })
+	isolated := !slices.ContainsFunc(args, func(a string) bool {
+		return a == "dev" || strings.HasPrefix(a, "--cluster")
+	})
 	p.cmd.Env = append(p.cmd.Env, target.NodeEnv(isolated)...)
 	if isolated {
 		p.cmd.Env = append(p.cmd.Env, "TROUPE_ISOLATED=true") // do not join other nodes on this machine

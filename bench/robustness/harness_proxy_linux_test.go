@@ -57,7 +57,8 @@ func newProxyNetwork(t *testing.T, c *cluster) network {
 	t.Helper()
 	p := &proxy{
 		t: t, sockets: map[*node]*net.UDPConn{}, senders: map[netip.AddrPort]*node{},
-		cuts: map[proxyLink]bool{}, forwarded: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{}, conns: map[*net.TCPConn]proxyLink{},
+		cuts: map[proxyLink]bool{}, forwarded: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{},
+		conns: map[*net.TCPConn]proxyLink{},
 	}
 	p.changed.L = &p.mu
 	t.Cleanup(p.close)

@@ -41,7 +41,8 @@ func eventuallySlow(t *testing.T, what string, ok func() bool) {
 // startRedis starts a redis-server that begins full syncs without delay and, as a replica, crashes if a replicated
 // command fails.
 func startRedis(t *testing.T, args ...string) *target.Server {
-	return target.StartRedis(t, slices.Concat(withDebug, []string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
+	return target.StartRedis(t, slices.Concat(withDebug,
+		[]string{"--repl-diskless-sync-delay", "0", "--propagation-error-behavior", "panic"}, args)...)
 }
 
 // must sends a command on a new connection and fails the test on an error reply.
@@ -115,7 +116,8 @@ func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 					delete(got, key)
 				}
 			}
-			t.Fatalf("%s: the source has\n%.2000s\nbut the follower has\n%.2000s", what, fmt.Sprint(want), fmt.Sprint(got))
+			t.Fatalf("%s: the source has\n%.2000s\nbut the follower has\n%.2000s",
+				what, fmt.Sprint(want), fmt.Sprint(got))
 		}
 	}
 }
@@ -123,6 +125,8 @@ func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
 // fillLarge stores a value of each type that is large enough to need several batches and slices.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 func fillLarge(t *testing.T, addr string) {
 	must(t, addr, "EVAL", `for i = 1, 17000, 10 do
 		local a, b = {}, {}
@@ -159,7 +163,8 @@ func startWriters(t *testing.T, c redis.UniversalClient, transfers bool) (stop f
 					counted.Add(1)
 				}
 				if transfers {
-					from, to, tx := accounts[rand.IntN(len(accounts))], accounts[rand.IntN(len(accounts))], c.TxPipeline()
+					from, to, tx :=
+						accounts[rand.IntN(len(accounts))], accounts[rand.IntN(len(accounts))], c.TxPipeline()
 					tx.DecrBy(ctx, from, 7)
 					tx.IncrBy(ctx, to, 7)
 					_, _ = tx.Exec(ctx)

@@ -58,12 +58,16 @@ const (
 // startTraffic starts perNode clients on each of nodes.
 func startTraffic(t *testing.T, seed uint64, perNode int, nodes ...*node) *traffic {
 	t.Helper()
-	return startCustomTraffic(t, seed, perNode, func(n *node) *redis.Client { return n.client(1) }, len(trafficSteps), nodes...)
+	return startCustomTraffic(t, seed, perNode, func(n *node) *redis.Client {
+		return n.client(1)
+	}, len(trafficSteps), nodes...)
 }
 
 // startCustomTraffic is like startTraffic, but takes a client constructor and uses only the first steps entries of
 // trafficSteps.
-func startCustomTraffic(t *testing.T, seed uint64, perNode int, client func(*node) *redis.Client, steps int, nodes ...*node) *traffic {
+func startCustomTraffic(
+	t *testing.T, seed uint64, perNode int, client func(*node) *redis.Client, steps int, nodes ...*node,
+) *traffic {
 	tr := &traffic{t: t, done: make(chan struct{}), stepKinds: steps}
 	for _, n := range nodes {
 		for range perNode {
@@ -88,7 +92,8 @@ func (tr *traffic) stop() {
 	default:
 		close(tr.done)
 		tr.wg.Wait()
-		tr.t.Logf("%d steps by %d clients; the slowest took %v", tr.steps.Load(), len(tr.clients), time.Duration(tr.slowest.Load()))
+		tr.t.Logf("%d steps by %d clients; the slowest took %v",
+			tr.steps.Load(), len(tr.clients), time.Duration(tr.slowest.Load()))
 	}
 }
 
@@ -119,8 +124,10 @@ var trafficSteps = []struct {
 	name string
 	run  func(c *trafficClient, ctx context.Context) error
 }{
-	{"SET", (*trafficClient).set}, {"GET", (*trafficClient).get}, {"MSET", (*trafficClient).mset}, {"MGET", (*trafficClient).mget},
-	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval}, {"blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
+	{"SET", (*trafficClient).set}, {"GET", (*trafficClient).get}, {"MSET", (*trafficClient).mset},
+	{"MGET", (*trafficClient).mget},
+	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval},
+	{"blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
 	// Go-redis does not retry these after a disconnect.
 	{"EXEC", (*trafficClient).exec}, {"WATCH", (*trafficClient).watch},
 }

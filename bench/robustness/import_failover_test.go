@@ -196,7 +196,9 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
 	source := target.StartRedis8(t, immediateSync...).Addr
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
-	for line, named := range map[string]string{"XDELEX x DELREF IDS 1 1-1": `"XDELEX"`, "BITOP DIFF d a b": `"BITOP DIFF"`} {
+	for line, named := range map[string]string{
+		"XDELEX x DELREF IDS 1 1-1": `"XDELEX"`, "BITOP DIFF d a b": `"BITOP DIFF"`,
+	} {
 		var args [][]byte
 		for _, word := range strings.Fields(line) {
 			args = append(args, []byte(word))

@@ -42,6 +42,8 @@ func startNodeWithData(t *testing.T) (node string, unchanged func()) {
 
 // TestImportKeepsScoresAcrossEncodings checks that scores survive a change of encoding, and that troupe import check
 // detects values that were modified afterwards.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, "--zset-max-listpack-entries", "512").Addr
@@ -98,7 +100,8 @@ func TestFailedImportKeepsData(t *testing.T) {
 	troupeImport(t, node, 1, "has reached maxmemory", "switch")
 	runLines(t, node, "CONFIG SET maxmemory 0")
 	if _, err := pipeline(dial(t, source), []string{"MULTI"}, []string{"DEBUG", "CHANGE-REPL-ID"},
-		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
+		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"},
+		[]string{"EXEC"}); err != nil {
 		t.Fatal(err)
 	}
 	eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
@@ -116,12 +119,14 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 		"Redis8.8": {
 			fieldExpiry, {"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
 			{"XADD k IDMP p i * a 1", "a stream with idempotent producers"},
-			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1", "a stream with entries released by XNACK"},
+			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1",
+				"a stream with entries released by XNACK"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			source := migrationSources[name](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "no", "--hz", "100").Addr
+			source := migrationSources[name](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "no", "--hz",
+				"100").Addr
 			node, unchanged := startNodeWithData(t)
 			for _, c := range cases {
 				runLines(t, source, "FLUSHALL|SET plain 1|"+c[0])
@@ -137,7 +142,8 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 func startSentinel(t *testing.T, master, more string) string {
 	host, port, _ := net.SplitHostPort(master)
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nsentinel monitor m %s %s 1\n%s", host, port, more), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nsentinel monitor m %s %s 1\n%s", host, port, more),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	addr := target.StartRedis(t, file, "--sentinel").Addr
@@ -153,8 +159,11 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	host, port, _ := net.SplitHostPort(node)
 	sentinel := startSentinel(t, source, "")
 	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
-	eventuallySlow(t, "Sentinel to list the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
-	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) == port {
+	eventuallySlow(t, "Sentinel to list the replica", func() bool {
+		return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0
+	})
+	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) ==
+		port {
 		t.Error("Sentinel discovered the node")
 	}
 	expectReply(t, sentinel, "NOGOODSLAVE", "SENTINEL", "FAILOVER", "m")
@@ -164,11 +173,13 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	// This Sentinel already knows the node's address, as it would if a Redis replica had run there before.
 	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
 	eventuallySlow(t, "Sentinel's attempt", func() bool {
-		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") || infoField(t, node, "role") != "master"
+		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") ||
+			infoField(t, node, "role") != "master"
 	})
 	expectReply(t, node, "2", "INCR", "new")
 
-	if log := server.Log(); !strings.Contains(log, "replacing all data") || !strings.Contains(log, "user default at 127.0.0.1") {
+	if log := server.Log(); !strings.Contains(log, "replacing all data") ||
+		!strings.Contains(log, "user default at 127.0.0.1") {
 		t.Errorf("the log does not say who replaced the data:\n%s", log)
 	}
 	eventuallySlow(t, "a cluster event", func() bool {

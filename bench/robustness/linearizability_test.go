@@ -23,7 +23,8 @@ import (
 var (
 	histories = flag.Int("histories", 8, "number of histories per node configuration")
 	seed      = flag.Uint64("seed", 0, "random seed (0 derives one from the clock)")
-	visualize = flag.String("visualize", "", "file in which to write an HTML visualization of the first non-linearizable history")
+	visualize = flag.String("visualize", "",
+		"file in which to write an HTML visualization of the first non-linearizable history")
 )
 
 const (
@@ -159,7 +160,8 @@ func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) 
 			// Each client has one connection, and half of them use RESP3. Retries are disabled, because a command must
 			// not be sent twice.
 			client: redis.NewClient(&redis.Options{
-				Addr: addr, PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
+				Addr: addr, PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout,
+				ContextTimeoutEnabled: true,
 			}),
 		}
 		defer c.client.Close()

@@ -18,7 +18,8 @@ import (
 )
 
 var (
-	migrationSeed   = flag.Uint64("migration.seed", 0, "seed of the first round of TestMigration (0 picks one at random)")
+	migrationSeed = flag.Uint64("migration.seed", 0,
+		"seed of the first round of TestMigration (0 picks one at random)")
 	migrationRounds = flag.Int("migration.rounds", 1, "number of rounds of TestMigration per source")
 )
 
@@ -160,7 +161,8 @@ func (m *migration) viaLiveImportAndAOF() {
 	defer stop()
 	writing.Go(func() {
 		for !stopped.Load() {
-			for commands := background.writes(); len(commands) > 0 && !stopped.Load(); time.Sleep(5 * time.Millisecond) {
+			for commands := background.writes(); len(commands) > 0 &&
+				!stopped.Load(); time.Sleep(5 * time.Millisecond) {
 				n := 1
 				if commands[0][0] == "MULTI" {
 					n += slices.IndexFunc(commands, func(c []string) bool { return c[0] == "EXEC" })

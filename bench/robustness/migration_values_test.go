@@ -43,7 +43,10 @@ var sourceLimits = [][]string{
 
 // writeCommands lists the write commands of Redis 7.0. A placeholder in braces is replaced with a random value, and a
 // semicolon separates commands that are sent together.
-var writeCommands = strings.Split(`SET {string} {e}|SET {string} {e} EX {ttl}|SET {string} {e} XX KEEPTTL GET|SETNX {string} {e}
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
+var writeCommands = strings.Split(
+	`SET {string} {e}|SET {string} {e} EX {ttl}|SET {string} {e} XX KEEPTTL GET|SETNX {string} {e}
 SETEX {string} {ttl} {e}|PSETEX {string} 90000000 {e}|GETSET {string} {e}|GETDEL {string}|GETEX {string} EX {ttl}
 GETEX {string} PERSIST|APPEND {string} {e}|SETRANGE {string} {n} {e}|MSET {string} {e} {string} {e}|MSETNX {string} {e}
 INCR {number}|DECR {number}|INCRBY {number} {n}|DECRBY {number} {n}|INCRBYFLOAT {float} 0.1
@@ -102,7 +105,8 @@ func (g generator) element() string {
 
 func (g generator) score() string {
 	random := strconv.FormatFloat(g.NormFloat64(), 'g', -1, 64)
-	return oneOf(g, random, random, g.integer(), oneOf(g, "inf", "-inf", "0", "0.1", "1e17", "1.7976931348623157e308", "3e-308"))
+	return oneOf(g, random, random, g.integer(),
+		oneOf(g, "inf", "-inf", "0", "0.1", "1e17", "1.7976931348623157e308", "3e-308"))
 }
 
 // expand returns the commands of a template, with key substituted for {key}.
@@ -173,10 +177,13 @@ func (g generator) values() (commands [][]string) {
 			add(key("set"), size(), "SADD {key} "+e)
 			add(key("zset"), size(), "ZADD {key} {score} "+e)
 			for id := range size() {
-				add(key("stream"), 1, fmt.Sprintf("XADD {key} %d-0 %s", id+1, oneOf(g, "a {e} b {e}", "a {e} b {e}", "{e} {e}")))
+				add(key("stream"), 1,
+					fmt.Sprintf("XADD {key} %d-0 %s", id+1, oneOf(g, "a {e} b {e}", "a {e} b {e}", "{e} {e}")))
 			}
-			add(key("stream"), g.IntN(4), "XGROUP CREATE {key} {group} 0;XGROUP CREATECONSUMER {key} {group} {consumer}")
-			add(key("stream"), 5, "XREADGROUP GROUP {group} {consumer} COUNT {n} STREAMS {key} >;XACK {key} {group} {id}")
+			add(key("stream"), g.IntN(4),
+				"XGROUP CREATE {key} {group} 0;XGROUP CREATECONSUMER {key} {group} {consumer}")
+			add(key("stream"), 5,
+				"XREADGROUP GROUP {group} {consumer} COUNT {n} STREAMS {key} >;XACK {key} {group} {id}")
 			add(key("stream"), g.IntN(4), "XDEL {key} {id};XCLAIM {key} {group} {consumer} 0 {id}")
 			add(key("stream"), g.IntN(6)/5, "XTRIM {key} MAXLEN 0")
 		}
@@ -233,7 +240,8 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	defer c.Close()
 	ask := func(commands ...[]string) []client.Value {
 		replies, err := pipeline(c, commands...)
-		if i := slices.IndexFunc(replies, func(v client.Value) bool { return v.Kind == client.Error }); err != nil || i >= 0 {
+		if i := slices.IndexFunc(replies, func(v client.Value) bool { return v.Kind == client.Error }); err != nil ||
+			i >= 0 {
 			t.Fatalf("%q at %s: %v %.200v", commands, addr, err, replies)
 		}
 		return replies
@@ -246,13 +254,16 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 			}
 			info := ask([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
 			read := map[string][]string{
-				"string": {"GET", key}, "list": {"LRANGE", key, "0", "-1"}, "set": {"SMEMBERS", key}, "hash": {"HGETALL", key},
-				"zset": {"ZRANGE", key, "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
+				"string": {"GET", key}, "list": {"LRANGE", key, "0", "-1"}, "set": {"SMEMBERS", key},
+				"hash":   {"HGETALL", key},
+				"zset":   {"ZRANGE", key, "0", "-1", "WITHSCORES"},
+				"stream": {"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
 			}[string(info[0].Text)]
 			if strings.HasPrefix(key, "hll") && f != serialized {
 				read[0] = "PFCOUNT"
 			}
-			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s", info[0].Text, info[1].Text,
+			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s",
+				info[0].Text, info[1].Text,
 				strings.Join(describeValue(t, string(info[0].Text), ask(read)[0], f), "\n"))
 		}
 	}

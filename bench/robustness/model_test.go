@@ -446,22 +446,27 @@ func TestModelRejectsIllegalHistories(t *testing.T) {
 		want   porcupine.CheckResult
 	}{
 		{"in order", []event{op(0, 1, 2, ok, plain, set(0, "a")), op(1, 3, 4, "a", plain, get(0))}, porcupine.Ok},
-		{"stale read", []event{op(0, 1, 2, ok, plain, set(0, "a")), op(1, 3, 4, null, plain, get(0))}, porcupine.Illegal},
+		{"stale read", []event{op(0, 1, 2, ok, plain, set(0, "a")), op(1, 3, 4, null, plain, get(0))},
+			porcupine.Illegal},
 		{"partial MSET", []event{op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a nil]", plain, mget)}, porcupine.Illegal},
 		{"MSET that is visible and then disappears", []event{
 			op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a a]", plain, mget), op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
 		{"partial EXEC", []event{
-			op(0, 1, 9, "[OK OK]", multiExec, set(0, "a"), set(1, "a")), op(1, 2, 3, "a", plain, get(0)), op(1, 4, 5, null, plain, get(1)),
+			op(0, 1, 9, "[OK OK]", multiExec, set(0, "a"), set(1, "a")), op(1, 2, 3, "a", plain, get(0)),
+			op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
 		{"EXEC after a watched key was touched", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, "[OK]", multiExec, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")),
+			op(0, 5, 6, "[OK]", multiExec, set(1, "a")),
 		}, porcupine.Illegal},
 		{"EXEC aborted by a touched key", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")),
+			op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Ok},
 		{"EXEC aborted without a conflict", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(1, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(1, "a")),
+			op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Illegal},
 	} {
 		var history []porcupine.Operation

@@ -62,5 +62,7 @@ func TestPersistenceOptionsWithoutEffectAreReported(t *testing.T) {
 		t.Errorf("unexpected output:\n%s", out)
 	}
 	do(t, c, "CONFIG", "SET", "appendfsync", "everysec")
-	eventually(t, "a warning", func() bool { return strings.Contains(p.stderr.String(), "no effect with appendonly no") })
+	eventually(t, "a warning", func() bool {
+		return strings.Contains(p.stderr.String(), "no effect with appendonly no")
+	})
 }

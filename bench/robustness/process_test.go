@@ -139,7 +139,8 @@ func expectStartupError(t *testing.T, env, args []string, mentions ...string) {
 	code := p.exitCode(t)
 	out, errs := p.stdout.String(), p.stderr.String()
 	errs, usage, _ := strings.Cut(errs, "\nUsage:  ")
-	if lines := strings.Count(strings.TrimSuffix(errs, "\n"), "\n") + 1; code != 1 || out != "" || lines != 1 || strings.Count(usage, "\n") > 2 {
+	if lines := strings.Count(strings.TrimSuffix(errs, "\n"), "\n") + 1; code != 1 || out != "" || lines != 1 ||
+		strings.Count(usage, "\n") > 2 {
 		t.Errorf("%v %v: exit code %d, standard output %q, standard error %q; want 1, nothing, and one line",
 			env, args, code, out, errs)
 	}
@@ -207,7 +208,8 @@ func TestSettingsFromEnvironment(t *testing.T) {
 func TestHelp(t *testing.T) {
 	first := []string{"--bind", "--port", "--requirepass", "--maxclients", "--log-level", "node --help"}
 	for _, c := range []struct{ args, flags []string }{
-		{[]string{"--help"}, first}, {[]string{"node", "--help"}, append(first[:5:5], "--shards", "--enable-debug-command")},
+		{[]string{"--help"}, first},
+		{[]string{"node", "--help"}, append(first[:5:5], "--shards", "--enable-debug-command")},
 	} {
 		args, flags := c.args, c.flags
 		p := launch(t, nil, args...)

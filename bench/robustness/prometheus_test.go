@@ -34,11 +34,13 @@ var queries = []string{
 	`sum(rate(redis_net_input_bytes_total{instance=~"$instance"}[5m]))`,
 	`sum(rate(redis_net_output_bytes_total{instance=~"$instance"}[5m]))`,
 	`sum (redis_db_keys{instance=~"$instance"}) by (db, instance)`,
-	`sum (redis_db_keys{instance=~"$instance"}) by (instance) - sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`,
+	`sum (redis_db_keys{instance=~"$instance"}) by (instance) - sum (redis_db_keys_expiring{instance=~"$instance"}) ` +
+		`by (instance)`,
 	`sum (redis_db_keys_expiring{instance=~"$instance"}) by (instance)`,
 	`sum(rate(redis_expired_keys_total{instance=~"$instance"}[5m])) by (instance)`,
 	`sum(rate(redis_evicted_keys_total{instance=~"$instance"}[5m])) by (instance)`,
-	`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) / sum(irate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`,
+	`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) / ` +
+		`sum(irate(redis_commands_total{instance=~"$instance"}[1m])) by (cmd)`,
 	`sum(irate(redis_commands_duration_seconds_total{instance=~"$instance"}[1m])) by (cmd) != 0`,
 	`redis_up`,
 	`redis_commands_latencies_usec_bucket{cmd="get"}`,
@@ -72,15 +74,18 @@ func startPrometheus(t *testing.T, urls ...string) *prometheus {
 	for _, p := range urls {
 		targets = append(targets, strconv.Quote(strings.TrimPrefix(p, "http://")))
 	}
-	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs:\n- job_name: redis\n  static_configs:\n  - targets: [%s]\n", strings.Join(targets, ", "))
+	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\n"+
+		"scrape_configs:\n- job_name: redis\n  static_configs:\n  - targets: [%s]\n", strings.Join(targets, ", "))
 	file := filepath.Join(dir, "prometheus.yml")
 	rules := outputOf(t, "metrics", "rules")
-	if err := errors.Join(os.WriteFile(file, []byte(config), 0o600), os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(rules), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(file, []byte(config), 0o600),
+		os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(rules), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	port := freePorts(t, 1)[0]
 	p := &prometheus{t, fmt.Sprintf("http://127.0.0.1:%d", port)}
-	process := startProcess(t, exec.Command(bin, "--config.file", file, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", fmt.Sprintf("127.0.0.1:%d", port)))
+	process := startProcess(t, exec.Command(bin, "--config.file", file, "--storage.tsdb.path",
+		filepath.Join(dir, "data"), "--web.listen-address", fmt.Sprintf("127.0.0.1:%d", port)))
 	t.Cleanup(func() { _ = process.cmd.Process.Kill(); <-process.done })
 	return p
 }
@@ -99,7 +104,9 @@ func (s *sample) number() float64 {
 
 // query returns the result of a Prometheus query. It returns nil if Prometheus is not ready yet.
 func (p *prometheus) query(expr string) []sample {
-	r, err := http.Get(p.base + "/api/v1/query?query=" + url.QueryEscape(strings.NewReplacer("$instance", ".*", "$job", "redis", "$__rate_interval", "1m").Replace(expr)))
+	r, err := http.Get(p.base + "/api/v1/query?query=" +
+		url.QueryEscape(
+			strings.NewReplacer("$instance", ".*", "$job", "redis", "$__rate_interval", "1m").Replace(expr)))
 	if err != nil {
 		return nil
 	}

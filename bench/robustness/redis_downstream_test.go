@@ -70,7 +70,8 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	link.meanBytes.Store(0)
 
 	dir := t.TempDir()
-	if out, err := exec.Command("redis-cli", "-u", "redis://"+c.nodes[2].addr(), "--rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("redis-cli", "-u", "redis://"+c.nodes[2].addr(), "--rdb",
+		filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
 		t.Fatalf("redis-cli --rdb: %v\n%s", err, out)
 	}
 	loaded := startRedis(t, "--dir", dir).Addr
@@ -78,7 +79,8 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	if checkBalances(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
 		t.Error("the RDB file is missing keys")
 	}
-	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c", "RENAME {l}hash d", "FUNCTION FLUSH"} {
+	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c",
+		"RENAME {l}hash d", "FUNCTION FLUSH"} {
 		first.mustDo(strings.Fields(line)...)
 	}
 	for _, stop := range stops {
@@ -109,6 +111,8 @@ func TestRedisReplicatesCluster(t *testing.T) {
 }
 
 // TestPropagationMatchesRedis checks that the replication stream contains the same commands as that of redis-server.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 func TestPropagationMatchesRedis(t *testing.T) {
 	t.Parallel()
 	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIREAT b 4000000000|EXPIRE b -1
@@ -161,7 +165,8 @@ func TestWaitCountsRedisReplica(t *testing.T) {
 	id := infoField(t, node, "master_replid")
 	for i := range 10 {
 		must(t, node, "MSET", "a", strconv.Itoa(i), "b", "x")
-		if n, got := must(t, node, "WAIT", "1", "0"), must(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
+		if n, got :=
+			must(t, node, "WAIT", "1", "0"), must(t, replica, "GET", "a"); string(got.Text) != strconv.Itoa(i) {
 			t.Fatalf("WAIT returned %s, but the downstream server has %s, want %d", n.Text, got.Text, i)
 		}
 	}

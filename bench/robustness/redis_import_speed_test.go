@@ -24,7 +24,8 @@ func TestImportSpeed(t *testing.T) {
 		t.Skip("set -import.keys to run this benchmark")
 	}
 	source := startRedis(t, "--client-output-buffer-limit", "replica 1gb 0 0").Addr
-	if _, err := dial(t, source).Do(syncTimeout, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key", "32"); err != nil {
+	if _, err := dial(t, source).Do(syncTimeout, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key",
+		"32"); err != nil {
 		t.Fatal(err)
 	}
 	nodes := startCluster(t, *importNodes).nodes
@@ -42,7 +43,9 @@ func TestImportSpeed(t *testing.T) {
 	replica := startRedis(t)
 	measure("redis-server sync", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
 	replica.Kill()
-	measure("Troupe import", addrs, func() { troupeImport(t, addrs[0], 0, "replicates every change", "redis://"+source) })
+	measure("Troupe import", addrs, func() {
+		troupeImport(t, addrs[0], 0, "replicates every change", "redis://"+source)
+	})
 	measure("import check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
 	t.Log(troupeImport(t, addrs[0], 0, "Switched", "switch"))
 	n := <-written

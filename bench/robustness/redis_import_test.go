@@ -29,7 +29,8 @@ func troupeImport(t *testing.T, addr string, code int, wantText string, args ...
 	case <-time.After(syncTimeout):
 	}
 	got := p.exitCode(t)
-	if text = p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), wantText) {
+	if text = p.stdout.String() + p.stderr.String(); got != code ||
+		!strings.Contains(strings.Join(strings.Fields(text), " "), wantText) {
 		t.Fatalf("troupe import %v exited with %d, want %d and %q:\n%s", args, got, code, wantText, text)
 	}
 	return text
@@ -67,7 +68,8 @@ func TestImport(t *testing.T) {
 	first, other := nodes[0].addr(), nodes[1].addr()
 	source := startRedis(t, "--repl-backlog-size", "64mb", "--user", "mover", "on", ">secret", "~*", "+@all").Addr
 	fillLarge(t, source)
-	stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, MaxRetries: -1, ReadTimeout: waitTimeout}), true)
+	stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, MaxRetries: -1, ReadTimeout: waitTimeout}),
+		true)
 	link := newFlakyProxy(t, source)
 	from := "redis://mover:secret@" + link.addr
 	must(t, first, "SET", "old", "1")
@@ -94,7 +96,9 @@ func TestImport(t *testing.T) {
 	link.meanBytes.Store(0)
 	writer := dial(t, source)
 	do(t, writer, "SET", "mended", "1")
-	eventuallySlow(t, "a stable connection", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
+	eventuallySlow(t, "a stable connection", func() bool {
+		return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1")
+	})
 	awaitSync(t, other, 1)
 	troupeImport(t, other, 0, "are equal", "check")
 	troupeImport(t, first, 0, "Writes were paused", "switch")
@@ -121,7 +125,8 @@ func TestImportDetectsDivergence(t *testing.T) {
 	}
 	run(source, "MSET gone 1 text 1 time 1|RPUSH l a b|SADD s 1|ZADD z 1 a|HSET h a 1|XADD x 1 a 1|PFADD p a")
 	replicate(t, node, source)
-	run(node, "CONFIG SET replica-read-only no|DEL gone|SET text 2|EXPIRE time 900|RPOPLPUSH l l|SADD s 2|ZADD z 2 a|HSET h a 2|"+
+	run(node, "CONFIG SET replica-read-only no|DEL gone|SET text 2|EXPIRE time 900|RPOPLPUSH l l|SADD s 2|ZADD z 2 "+
+		"a|HSET h a 2|"+
 		"XGROUP CREATE x g 0|PFADD p b|SET more 1")
 	awaitSync(t, node, 1)
 	troupeImport(t, node, 1, "10 keys in 10 slots differ", "check")
@@ -179,7 +184,8 @@ func TestImportRedisCluster(t *testing.T) {
 		must(t, addr, "FUNCTION", "LOAD", library)
 		host, port, _ := net.SplitHostPort(addr)
 		for _, earlier := range masters {
-			must(t, earlier, "CLUSTER", "MEET", host, port, string(must(t, addr, "CONFIG", "GET", "cluster-port").Elems[1].Text))
+			must(t, earlier, "CLUSTER", "MEET", host, port,
+				string(must(t, addr, "CONFIG", "GET", "cluster-port").Elems[1].Text))
 		}
 		masters, ids = append(masters, addr), append(ids, string(must(t, addr, "CLUSTER", "MYID").Text))
 	}
@@ -191,7 +197,8 @@ func TestImportRedisCluster(t *testing.T) {
 			return bytes.Contains(v.Text, []byte("cluster_state:ok"))
 		})
 	}
-	stop := startWriters(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: waitTimeout}), false)
+	stop := startWriters(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: waitTimeout}),
+		false)
 	const key, keySlot = "b", "3300" // served by the first master
 	must(t, masters[0], "SET", key, "moves")
 	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
@@ -217,7 +224,8 @@ func TestImportRedisCluster(t *testing.T) {
 func TestImportFiles(t *testing.T) {
 	t.Parallel()
 	dir, node := t.TempDir(), target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
-	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled", "yes").Addr
+	source := startRedis(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled",
+		"yes").Addr
 	must(t, source, "FUNCTION", "LOAD", library)
 	must(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
 	for _, preamble := range []string{"yes", "no"} {

@@ -113,7 +113,8 @@ func killAndMeasureFailover(c *cluster, victim *node) {
 	took := time.Since(killed)
 	done.Store(true)
 	probes.Wait()
-	c.t.Logf("failover took %.2f s; writes to other nodes took up to %.2f s; victim was catalog leader: %v", took.Seconds(), slices.Max(longest).Seconds(), victim == leader)
+	c.t.Logf("failover took %.2f s; writes to other nodes took up to %.2f s; victim was catalog leader: %v",
+		took.Seconds(), slices.Max(longest).Seconds(), victim == leader)
 }
 
 var doubleFailures = flag.Int("doubles", 1, "number of double failures in TestFailoverSurvivesSecondFailure")
@@ -129,7 +130,9 @@ func TestFailoverSurvivesSecondFailure(t *testing.T) {
 	for round := range *doubleFailures {
 		c.awaitInSync(c.nodes...)
 		st, ring := c.nodes[0].mustStatus(), slices.Clone(c.nodes)
-		slices.SortFunc(ring, func(a, b *node) int { return int(memberOf(st, a.name).Number) - int(memberOf(st, b.name).Number) })
+		slices.SortFunc(ring, func(a, b *node) int {
+			return int(memberOf(st, a.name).Number) - int(memberOf(st, b.name).Number)
+		})
 		at := rand.IntN(len(ring))
 		ring = slices.Concat(ring[at:], ring[:at])
 		key := c.keyOf(ring[0], "taken")

@@ -51,7 +51,8 @@ func (r *counterChecker) sendPipeline(c *client.Conn) bool {
 	floorA, floorB := r.highest[a], r.highest[b]
 	r.mu.Unlock()
 	var replies [8]client.Value
-	err := c.SendRaw([]byte("GET " + a + "\r\nINCR " + a + "\r\nMGET " + a + " " + b + "\r\nMULTI\r\nINCR " + a + "\r\nINCR " + b + "\r\nEXEC\r\nGET " + b + "\r\n"))
+	err := c.SendRaw([]byte("GET " + a + "\r\nINCR " + a + "\r\nMGET " + a + " " + b + "\r\nMULTI\r\nINCR " + a +
+		"\r\nINCR " + b + "\r\nEXEC\r\nGET " + b + "\r\n"))
 	for i := 0; i < len(replies) && err == nil; i++ {
 		replies[i], err = c.Read(clusterTimeout)
 	}
@@ -106,7 +107,8 @@ func TestPausesNearLeaseExpiry(t *testing.T) {
 		clients.Go(func() { r.runClient(ctx, addr) })
 	}
 	for i := range *pauses {
-		pause := [...]time.Duration{2000*time.Millisecond + rand.N(600*time.Millisecond), 2600*time.Millisecond + rand.N(2*time.Second),
+		pause := [...]time.Duration{2000*time.Millisecond + rand.N(600*time.Millisecond),
+			2600*time.Millisecond + rand.N(2*time.Second),
 			2000*time.Millisecond + rand.N(time.Second), 100*time.Millisecond + rand.N(10*time.Second)}[i%4]
 		victim := c.nodes[rand.IntN(len(c.nodes))]
 		time.Sleep(warmUp)

@@ -21,7 +21,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-var blackouts = flag.Int("blackouts", 1, "number of power failures in TestPowerLoss before the one that also loses a disk")
+var blackouts = flag.Int("blackouts", 1,
+	"number of power failures in TestPowerLoss before the one that also loses a disk")
 
 // A causalChain issues writes through all nodes, each one after the previous one was acknowledged. Step i sets the keys
 // of link i%chainLinks to i with one MSET, so at any point in time the links hold consecutive numbers.
@@ -119,7 +120,8 @@ func (n *node) truncateUnsyncedLog() {
 	}
 	const magic, head = 8, 24 // see shard/storage/persist
 	kept := magic
-	for end := uint64(0); end < durable && kept+head <= len(b); kept += head + int(binary.LittleEndian.Uint32(b[kept:])) {
+	for end := uint64(0); end < durable &&
+		kept+head <= len(b); kept += head + int(binary.LittleEndian.Uint32(b[kept:])) {
 		end = binary.LittleEndian.Uint64(b[kept+8:])
 	}
 	if err := os.Truncate(names[len(names)-1], int64(kept+rand.IntN(max(len(b)-kept, 1)))); err != nil {
@@ -142,7 +144,8 @@ func (h *causalChain) cutPower(c *cluster) (durable int64) {
 	defer h.start(c.nodes...)()
 	h.awaitProgress(c)
 	durable = h.acked.Load()
-	if got, err := c.nodes[0].client(1).Do(h.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil || !slices.Equal(got, []int64{1, 1}) {
+	if got, err := c.nodes[0].client(1).Do(h.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil ||
+		!slices.Equal(got, []int64{1, 1}) {
 		h.t.Fatal("WAITAOF: ", got, err)
 	}
 	c.awaitRecoveryPoint()

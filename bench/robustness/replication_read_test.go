@@ -14,7 +14,9 @@ func TestReplicaReads(t *testing.T) {
 	t.Parallel()
 	c := startReplicated(t, 2)
 	primary, key := c.nodes[0].client(1), c.keyOf(c.nodes[0], "k")
-	reader := redis.NewClient(&redis.Options{Addr: c.nodes[1].clusterModeAddr(), PoolSize: 1, ReadTimeout: replyTimeout})
+	reader := redis.NewClient(&redis.Options{
+		Addr: c.nodes[1].clusterModeAddr(), PoolSize: 1, ReadTimeout: replyTimeout,
+	})
 	defer reader.Close()
 	do := func(at *redis.Client, command string) string {
 		var args []any
@@ -41,14 +43,16 @@ func TestReplicaReads(t *testing.T) {
 		do(primary, tc.write)
 		c.await(fmt.Sprint(tc), func() string {
 			before := count()
-			if got, want := do(reader, tc.read), do(primary, tc.read); got != want || (count() != before) != tc.fromReplica {
+			if got, want := do(reader, tc.read), do(primary, tc.read); got != want ||
+				(count() != before) != tc.fromReplica {
 				return fmt.Sprintf("got %s, want %s, after %s replica reads", got, want, before)
 			}
 			return ""
 		})
 	}
 	for command, want := range map[string]string{ // these nodes have no persistence
-		"WAITAOF 1 0 0": "appendonly is disabled", "WAITAOF 2 0 0": "between 0 and 1", "WAITAOF 0 -1 0": "must be positive",
+		"WAITAOF 1 0 0": "appendonly is disabled", "WAITAOF 2 0 0": "between 0 and 1",
+		"WAITAOF 0 -1 0": "must be positive",
 		"WAITAOF 0 0 -1": "timeout is negative", "WAITAOF 0 0 0": "[0 0]", "WAITAOF 0 1 50": "[0 0]",
 	} {
 		if got := do(primary, command); !strings.Contains(got, want) {

@@ -63,7 +63,8 @@ func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 					}
 					start := time.Now()
 					if err := client.Incr(context.Background(), fmt.Sprint("probe", at, ".", i%64)).Err(); err != nil {
-						c.t.Errorf("client of %s failed while another node was restarting: %v after %v", n.name, err, time.Since(start))
+						c.t.Errorf("client of %s failed while another node was restarting: %v after %v",
+							n.name, err, time.Since(start))
 						return
 					}
 					longest[at] = max(longest[at], time.Since(start))
@@ -98,7 +99,8 @@ func TestRollingRestart(t *testing.T) {
 	for i := range *restarts {
 		n := c.nodes[i%len(c.nodes)]
 		before := fullSyncCount(t, c.nodes...) - fullSyncCount(t, n)
-		start, finish := time.Now(), c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
+		start, finish :=
+			time.Now(), c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.terminate()
 		t.Logf("%s exited after %v; highest latency %v", n.name, time.Since(start), finish())
 		finish = c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)

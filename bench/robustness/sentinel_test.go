@@ -17,12 +17,16 @@ func TestSentinelClients(t *testing.T) {
 	for _, script := range []string{"sentinel.py", "sentinel.js"} {
 		t.Run(script, func(t *testing.T) { runClientScript(t, script, c.nodes[1].addr()) })
 	}
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "any", SentinelAddrs: []string{c.nodes[0].addr()}, ReadTimeout: waitTimeout})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: "any", SentinelAddrs: []string{c.nodes[0].addr()}, ReadTimeout: waitTimeout,
+	})
 	defer client.Close()
 	eventually(t, "a write", func() bool { return client.Set(ctx, "k", "v", 0).Err() == nil })
 	c.awaitInSync(c.nodes...)
 	c.nodes[0].kill()
-	eventually(t, "the client to read the key from a node that it discovered", func() bool { return client.Get(ctx, "k").Val() == "v" })
+	eventually(t, "the client to read the key from a node that it discovered", func() bool {
+		return client.Get(ctx, "k").Val() == "v"
+	})
 }
 
 // TestAnnouncedAddresses checks that each node reports the other nodes' announced addresses to clients.
@@ -33,7 +37,8 @@ func TestAnnouncedAddresses(t *testing.T) {
 	plain, slots := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].clusterModeAddr())
 	expect := func(got, want string) {
 		t.Helper()
-		if got = strings.Join(strings.Fields(got), " "); !strings.Contains(got, want) || strings.Contains(got, "127.0.0.") {
+		if got = strings.Join(strings.Fields(got), " "); !strings.Contains(got, want) ||
+			strings.Contains(got, "127.0.0.") {
 			t.Errorf("%s, want %s for all nodes", got, want)
 		}
 	}
@@ -48,7 +53,8 @@ func TestAnnouncedAddresses(t *testing.T) {
 func TestBrowserOnClientPort(t *testing.T) {
 	t.Parallel()
 	page := fmt.Sprint(freePorts(t, 1)[0])
-	req, err := http.NewRequestWithContext(testContext(t), "GET", "http://"+startNode(t, "--console-port", page).Addr, nil)
+	req, err := http.NewRequestWithContext(testContext(t), "GET", "http://"+startNode(t, "--console-port", page).Addr,
+		nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -84,7 +84,8 @@ func randomSort(rng *rand.Rand, name string) []string {
 	pick := func(from ...string) []string { return strings.Fields(from[rng.IntN(len(from))]) }
 	from := pick("l", "s", "z")[0]
 	args := append([]string{"SORT", from + name}, pick("", "", "DESC", "ASC", "desc")...)
-	args = append(args, pick("", "BY w_*", "BY w_*", "BY h_*->n", "BY h_*->none", "BY t_* ALPHA", "ALPHA", "BY none_*")...)
+	args = append(args,
+		pick("", "BY w_*", "BY w_*", "BY h_*->n", "BY h_*->none", "BY t_* ALPHA", "ALPHA", "BY none_*")...)
 	if from != "s" && rng.IntN(6) == 0 {
 		args = append(args, "BY", "nosort")
 	}
@@ -92,7 +93,8 @@ func randomSort(rng *rand.Rand, name string) []string {
 		args = append(args, "LIMIT", strconv.Itoa(rng.IntN(320)-10), strconv.Itoa(rng.IntN(100)-5))
 	}
 	for range rng.IntN(4) {
-		args = append(args, pick("GET #", "GET w_*", "GET h_*->n", "GET h_*->t", "GET h_*", "GET constant", "GET t_*")...)
+		args = append(args,
+			pick("GET #", "GET w_*", "GET h_*->n", "GET h_*->t", "GET h_*", "GET constant", "GET t_*")...)
 	}
 	if rng.IntN(5) == 0 {
 		args = append(args, "STORE", "d"+name)

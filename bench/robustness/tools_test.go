@@ -79,16 +79,22 @@ GET here
 SELECT 0
 GET here
 `
-	for _, args := range [][]string{{}, {"-3"}, {"-2"}, {"--csv"}, {"--json"}, {"--no-raw"}, {"-n", "5"}, {"-3", "--no-raw"}} {
+	for _, args := range [][]string{
+		{}, {"-3"}, {"-2"}, {"--csv"}, {"--json"}, {"--no-raw"}, {"-n", "5"}, {"-3", "--no-raw"},
+	} {
 		runRedisTool(t, "redis-cli", oracle, "", "FLUSHALL")
 		runRedisTool(t, "redis-cli", addr, "", "FLUSHALL")
-		want, got := runRedisTool(t, "redis-cli", oracle, session, args...), runRedisTool(t, "redis-cli", addr, session, args...)
+		want, got :=
+			runRedisTool(t, "redis-cli", oracle, session, args...), runRedisTool(t, "redis-cli", addr, session, args...)
 		if got != want {
 			t.Errorf("redis-cli %v:\n%s\nwith redis-server:\n%s", args, got, want)
 		}
 	}
-	for _, args := range [][]string{{"PING"}, {"-r", "3", "INCR", "again"}, {"-x", "SET", "from-stdin"}, {"GET", "from-stdin"}} {
-		want, got := runRedisTool(t, "redis-cli", oracle, "some text", args...), runRedisTool(t, "redis-cli", addr, "some text", args...)
+	for _, args := range [][]string{
+		{"PING"}, {"-r", "3", "INCR", "again"}, {"-x", "SET", "from-stdin"}, {"GET", "from-stdin"},
+	} {
+		want, got := runRedisTool(t, "redis-cli", oracle, "some text", args...),
+			runRedisTool(t, "redis-cli", addr, "some text", args...)
 		if got != want {
 			t.Errorf("redis-cli %v: %q, with redis-server: %q", args, got, want)
 		}
@@ -149,7 +155,8 @@ func TestRedisBenchmark(t *testing.T) {
 				t.Errorf("%v: %s reported no requests", args, r[0])
 			}
 		}
-		for _, want := range []string{"PING_INLINE", "PING_MBULK", "SET", "GET", "INCR", "LPUSH", "RPUSH", "LPOP", "RPOP", "SADD",
+		for _, want := range []string{"PING_INLINE", "PING_MBULK", "SET", "GET", "INCR", "LPUSH", "RPUSH", "LPOP",
+			"RPOP", "SADD",
 			"HSET", "SPOP", "ZADD", "ZPOPMIN", "LRANGE_100", "LRANGE_600", "MSET"} {
 			if !slices.Contains(names, want) {
 				t.Errorf("%v: %s is missing from %v", args, want, names)

@@ -69,7 +69,9 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 // must close the state.
 func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 	log := changelog.New()
-	store, found, err := persist.Open(persist.Options{FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never})
+	store, found, err := persist.Open(persist.Options{
+		FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+	})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -123,7 +125,8 @@ func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how 
 		}
 		w.Stats.Digests++
 		if got, ok := found.Shards[want.shard]; !ok || digestOf(got.KS) != want.sum {
-			w.fail("the disk of node %d %s does not match shard %d at position %d (shard present: %v)", p.number, how, want.shard, end, ok)
+			w.fail("the disk of node %d %s does not match shard %d at position %d (shard present: %v)",
+				p.number, how, want.shard, end, ok)
 		}
 	}
 }

@@ -103,7 +103,8 @@ func (o *gatedConn) read(size int, handle func()) {
 
 // resume reads queued input until a limit is exceeded.
 func (o *gatedConn) resume() {
-	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tightLimits.Exceeded(&o.held, p.conns.held(), p.log)); {
+	for p := o.p; len(o.unread) > 0 && !p.dead &&
+		(o.held.Empty() || !tightLimits.Exceeded(&o.held, p.conns.held(), p.log)); {
 		next := o.unread[0]
 		o.unread = o.unread[1:]
 		o.reads++
@@ -128,7 +129,8 @@ func (all *gatedConns) release(safe uint64) {
 		for left := len(o.held.Release(safe)); left > 0; {
 			f := o.frames[0]
 			if o.frames, left = o.frames[1:], left-f.size; f.after > safe {
-				o.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d", o.p.number, f.after, safe)
+				o.p.w.fail("node %d sends output that depends on position %d, but the log is committed only up to %d",
+					o.p.number, f.after, safe)
 			}
 			f.leave()
 		}
@@ -186,7 +188,8 @@ func (w *World) checkLimits() {
 			}
 		}
 		if held >= tightLimits.TotalOutput || unsafe >= tightLimits.Uncommitted {
-			w.fail("node %d read from connections with %d bytes of held output and %d bytes of uncommitted records", p.number, held, unsafe)
+			w.fail("node %d read from connections with %d bytes of held output and %d bytes of uncommitted records",
+				p.number, held, unsafe)
 		}
 	}
 }

@@ -86,7 +86,9 @@ func (p *process) remote(keys [][]byte) bool {
 
 // resume returns a new op that continues the blocked op o.
 func (o *op) resume(p *process) *op {
-	return &op{client: o.client, at: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs()}
+	return &op{
+		client: o.client, at: p, args: o.args, resumed: true, now: p.clock(), began: o.client.w.now, epochs: p.epochs(),
+	}
 }
 
 // served handles the reply of a local shard that has claimed the blocked client.

@@ -67,7 +67,9 @@ var callKinds = []struct {
 }
 
 // batchableCalls lists the generators whose calls can usually join a batch.
-var batchableCalls = []func(c *client) *op{(*client).transfer, (*client).readAll, (*client).onExpiringKeys, (*client).onExpiringKeys}
+var batchableCalls = []func(c *client) *op{
+	(*client).transfer, (*client).readAll, (*client).onExpiringKeys, (*client).onExpiringKeys,
+}
 
 func (c *client) random() *op {
 	switch {
@@ -262,11 +264,14 @@ func (c *client) onExpiringKeys() *op {
 	a, b := c.expiringKey(), c.expiringKey()
 	switch c.w.rng.IntN(6) {
 	case 0:
-		return &op{args: []string{saga.ExecName}, queue: [][]string{{"SET", a, c.uniqueValue(), "PX", c.ttl()}, {"SET", b, c.uniqueValue(), "PX", c.ttl()}}}
+		return &op{args: []string{saga.ExecName},
+			queue: [][]string{{"SET", a, c.uniqueValue(), "PX", c.ttl()}, {"SET", b, c.uniqueValue(), "PX", c.ttl()}}}
 	case 1:
-		return &op{args: []string{saga.ExecName}, queue: [][]string{{"GET", a}, {"GET", b}, {"GET", c.text()}}[c.w.rng.IntN(4):]}
+		return &op{args: []string{saga.ExecName},
+			queue: [][]string{{"GET", a}, {"GET", b}, {"GET", c.text()}}[c.w.rng.IntN(4):]}
 	case 2, 3:
-		return c.pick([]string{"MGET", expiringKey(0), expiringKey(1), expiringKey(2)}, []string{"EXISTS", a, b}, []string{"TOUCH", a, b, c.text()})
+		return c.pick([]string{"MGET", expiringKey(0), expiringKey(1), expiringKey(2)}, []string{"EXISTS", a, b},
+			[]string{"TOUCH", a, b, c.text()})
 	}
 	return c.pick(
 		[]string{"SET", a, c.uniqueValue(), "PX", c.ttl()},

@@ -52,7 +52,8 @@ const (
 // describe returns the member record that the process reports about itself.
 func (p *process) describe() catalog.Member {
 	return catalog.Member{RaftID: uint64(p.number), Member: topology.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Capabilities: topology.Capabilities{DiskID: p.dataDirID()},
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation,
+		Capabilities: topology.Capabilities{DiskID: p.dataDirID()},
 	}}
 }
 
@@ -163,14 +164,16 @@ func (c *realCatalog) elect(p *process) {
 	c.term++
 	c.w.Stats.Elections++
 	c.w.trace("node %d becomes leader", p.number)
-	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()), heartbeats: map[catalog.IncarnationRef]lastHeartbeat{}}
+	c.leader = &leader{p: p, controller: catalog.NewController(p.node.monotonic()),
+		heartbeats: map[catalog.IncarnationRef]lastHeartbeat{}}
 	c.leader.leases.BecomeLeader(c.state, c.term, p.node.monotonic())
 	c.leaderlessSince = 0
 }
 
 // reachesQuorum reports whether the process is running and can reach a quorum. It returns false if p is nil.
 func (p *process) reachesQuorum() bool {
-	return p != nil && !p.dead && !p.isolated() && p.w.now >= p.node.pausedUntil && !p.w.net.isCut(0, p.number) && !p.w.net.isCut(p.number, 0)
+	return p != nil && !p.dead && !p.isolated() && p.w.now >= p.node.pausedUntil && !p.w.net.isCut(0, p.number) &&
+		!p.w.net.isCut(p.number, 0)
 }
 
 // tick runs the leader's periodic duties, or elects a new leader.
@@ -181,7 +184,8 @@ func (c *realCatalog) tick() {
 			c.leaderlessSince = w.now
 		}
 	}
-	if p := w.randomNode().p; c.leaderlessSince != 0 && w.now-c.leaderlessSince >= w.between(minElectionDelay, maxElectionDelay) && p.reachesQuorum() {
+	if p := w.randomNode().p; c.leaderlessSince != 0 &&
+		w.now-c.leaderlessSince >= w.between(minElectionDelay, maxElectionDelay) && p.reachesQuorum() {
 		c.elect(p)
 	}
 	l := c.leader
@@ -207,9 +211,12 @@ func (c *realCatalog) tick() {
 // view returns the leader's view of the cluster.
 func (c *realCatalog) view() catalog.View {
 	w, l := c.w, c.leader
-	v := catalog.View{Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)}}
+	v := catalog.View{
+		Now: l.p.node.monotonic(), At: l.p.clock(), Loads: &l.loads, Raft: catalog.Raft{Self: uint64(l.p.number)},
+	}
 	for _, n := range w.nodes[1:] {
-		v.Raft.Peers = append(v.Raft.Peers, catalog.Peer{ID: uint64(n.number), Voter: true, Active: n.p.reachesQuorum(), Match: 1})
+		v.Raft.Peers = append(v.Raft.Peers,
+			catalog.Peer{ID: uint64(n.number), Voter: true, Active: n.p.reachesQuorum(), Match: 1})
 	}
 	v.Alive = func(id string) bool { n := c.state.ByID(id).Number; return n == l.p.number || !l.p.suspected[n] }
 	v.LastHeartbeat = func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {

@@ -167,7 +167,8 @@ func toArgs(words []string) [][]byte {
 // call builds the saga.Call that a gateway would submit for o.
 func (w *World) call(o *op, info *command.Info) *saga.Call {
 	call := &saga.Call{
-		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Resumed: o.resumed,
+		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{},
+		Resumed: o.resumed,
 	}
 	for _, q := range o.queue {
 		call.Queue = append(call.Queue, saga.Queued{Cmd: w.infoOf(q), Args: toArgs(q)})

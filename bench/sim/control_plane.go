@@ -23,14 +23,18 @@ type controlPlane struct {
 
 // bootstrap creates a cluster of all nodes, with the shards spread evenly.
 func (a *controlPlane) bootstrap() {
-	a.topo = topology.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]topology.Assignment, a.w.o.Setup.shards)}
+	a.topo = topology.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion,
+		Assignments: make([]topology.Assignment, a.w.o.Setup.shards)}
 	a.acked, a.processes = make([]int64, len(a.w.nodes)), map[topology.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.topo.Members = append(a.topo.Members, topology.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Capabilities: topology.Capabilities{DiskID: n.p.dataDirID()}})
+		a.topo.Members = append(a.topo.Members, topology.Member{Number: n.number, Incarnation: n.p.incarnation,
+			IncarnationID: a.nextIncarnation(), Capabilities: topology.Capabilities{DiskID: n.p.dataDirID()}})
 		a.acked[n.number], a.processes[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.topo.Assignments {
-		a.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1}
+		a.topo.Assignments[i] = topology.Assignment{
+			Primary: topology.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1,
+		}
 	}
 	if a.w.o.RealCatalog {
 		a.catalog = newRealCatalog(a.w)
@@ -134,7 +138,8 @@ func (a *controlPlane) join(m *topology.Member, p *process) {
 	}
 	a.w.trace("node %d rejoins", p.number)
 	if m.DiskID != 0 {
-		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
+		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations),
+			topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
 	m.IncarnationID = a.nextIncarnation()
 	a.processes[m.IncarnationID] = p
@@ -147,7 +152,8 @@ func (a *controlPlane) join(m *topology.Member, p *process) {
 		}
 		if assigned.Primary == p.number {
 			if assigned.Epoch++; !p.hasShard(i, assigned) {
-				assigned.SinceEpoch, assigned.SourceMoveID, assigned.LostAt, assigned.PromotedFrom = assigned.Epoch, 0, a.w.now, 0
+				assigned.SinceEpoch, assigned.SourceMoveID, assigned.LostAt, assigned.PromotedFrom =
+					assigned.Epoch, 0, a.w.now, 0
 			}
 		}
 	}
@@ -198,10 +204,12 @@ func (a *controlPlane) startMove() {
 	to := a.w.randomNode().number
 	assigned := &a.topo.Assignments[i]
 	from := a.topo.Member(assigned.Primary)
-	if a.switchover != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != topology.Up || from.State != topology.Up {
+	if a.switchover != nil || to == assigned.Primary || assigned.MoveTarget != 0 ||
+		a.topo.Member(to).State != topology.Up || from.State != topology.Up {
 		return
 	}
-	if a.w.o.Faults.DoubleFailure > 0 && a.catalog.state.MoveReducesReplication(a.catalog.state.ByNumber(from.Number), a.catalog.state.ByNumber(to)) {
+	if a.w.o.Faults.DoubleFailure > 0 &&
+		a.catalog.state.MoveReducesReplication(a.catalog.state.ByNumber(from.Number), a.catalog.state.ByNumber(to)) {
 		// Production refuses such a move too. In other worlds, no node fails until all shards are fully replicated.
 		return
 	}
@@ -230,7 +238,8 @@ func (a *controlPlane) proposeMoveEnd(p *process, m *move, commit bool) {
 // endMove commits or aborts a move, and reports whether that had any effect.
 func (a *controlPlane) endMove(shard int, move uint64, commit bool) bool {
 	assigned := &a.topo.Assignments[shard]
-	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == topology.Down {
+	if assigned.MoveTarget == 0 || assigned.MoveID != move ||
+		commit && a.topo.Member(assigned.MoveTarget).State == topology.Down {
 		return false
 	}
 	if commit {

@@ -45,7 +45,9 @@ func (s *storage) open(p *process) {
 	}
 	log := changelog.New()
 	log.EnablePatches(1) // Patch even the smallest collections, because all collections here are small.
-	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
+	o := persist.Options{
+		FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+	}
 	s.driver = newStoreDriver(p, &o)
 	store, found, err := persist.Open(o)
 	if err != nil {
@@ -220,7 +222,9 @@ func (s *shardNode) restorePrepared(txns *coordinator.RecoveredTxns) {
 	}
 	if !s.p.superseded { // Keys that those sagas set or deleted share the sagas' outcome.
 		s.overdueAtOpen = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
-		s.overdueDeleted = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.overdueAtOpen, key) })
+		s.overdueDeleted = slices.DeleteFunc(before, func(key string) bool {
+			return slices.Contains(s.overdueAtOpen, key)
+		})
 		s.early = early
 	}
 }

@@ -138,5 +138,7 @@ func hasPlacedReplicas(d *topology.Topology, m *topology.Member) bool {
 
 // lacksPromotedShard reports whether this node is the primary of a shard that the given replica is not known to hold.
 func lacksPromotedShard(d *topology.Topology, at topology.Replica) bool {
-	return slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
+	return slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+		return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID)
+	})
 }

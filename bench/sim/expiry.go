@@ -122,7 +122,9 @@ func (s *shardNode) restoreAbortedDeletes() {
 	if len(back) > 0 {
 		s.p.w.history = append(s.p.w.history, &historyEntry{shard: s.index, definite: true, overdue: back})
 	}
-	s.overdueDeleted = slices.DeleteFunc(s.overdueDeleted, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
+	s.overdueDeleted = slices.DeleteFunc(s.overdueDeleted, func(key string) bool {
+		return slices.Contains(back, key) || !s.engine.AnyLocked()
+	})
 }
 
 // earlyExpiry is an expiry that only a prepared saga observed, on a process that then died. By the clock of the shard's

@@ -74,7 +74,8 @@ func (p *process) stepDown() {
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
 	for of, was := range p.w.control.processes { // Iteration order does not matter.
-		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !failover.Needed(d, of) && !failover.HoldsOutcomes(d, of) {
+		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !failover.Needed(d, of) &&
+			!failover.HoldsOutcomes(d, of) {
 			r.end().Close()
 		}
 	}
@@ -128,7 +129,8 @@ func (r *replica) finalizeLog() {
 	was, w := r.primary, r.primary.w
 	w.trace("node %d holds the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
 	if r.position < was.written {
-		w.fail("node %d is promoted with the log of node %d up to %d, but it was committed up to %d", r.at.number, was.number, r.position, was.written)
+		w.fail("node %d is promoted with the log of node %d up to %d, but it was committed up to %d",
+			r.at.number, was.number, r.position, was.written)
 	}
 	was.logEnd = new(r.position)
 	was.discardHistoryAfter(r.position)
@@ -161,8 +163,11 @@ func (s *shardNode) backdate(o *op) {
 	if !s.p.superseded {
 		return
 	}
-	at := slices.IndexFunc(w.history, func(m *historyEntry) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })
-	if was := slices.Index(w.history, o.point); at >= 0 && at < was && (o.began <= w.history[at].opened || s.p.thawed != 0) {
+	at := slices.IndexFunc(w.history, func(m *historyEntry) bool {
+		return m.shard == s.index && m.epoch > s.engine.Epoch()
+	})
+	if was := slices.Index(w.history, o.point); at >= 0 && at < was &&
+		(o.began <= w.history[at].opened || s.p.thawed != 0) {
 		if o.began > w.history[at].opened {
 			w.Stats.Stale++
 		}
@@ -239,7 +244,8 @@ func (h survivorLink) Request(s *failover.Message, merge bool) (answer failover.
 		if dead := needs(); dead != nil {
 			a, agrees = failover.Respond(r.standby, dead, &request, merge)
 			if agrees && merge {
-				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d", r.at.number, request.Failed, p.number, dead.position)
+				w.trace("node %d is a surviving replica of incarnation %d for node %d, up to %d",
+					r.at.number, request.Failed, p.number, dead.position)
 				r.parts = append(r.parts, dead)
 			}
 		}
@@ -278,7 +284,8 @@ func (w *World) checkSurvivors() {
 				r := at.replicas[w.control.processes[of]]
 				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
-			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
+			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations,
+				func(f topology.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
 				w.fail("node %d is listed as a surviving replica of shard %d but does not hold it", at.number, i)
 			}
 		}

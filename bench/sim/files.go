@@ -62,7 +62,8 @@ func (f *faultyFS) fill(ms int64) {
 // preallocation.
 func (f *faultyFS) injectDiskFull(op, _ string) error {
 	w := f.d.p.w
-	if f.d.ctx.Err() != nil || w.faultsStopped || w.now >= f.fullUntil || op != "write" && op != "create" && op != "reserve" {
+	if f.d.ctx.Err() != nil || w.faultsStopped || w.now >= f.fullUntil ||
+		op != "write" && op != "create" && op != "reserve" {
 		return nil
 	}
 	w.Stats.DiskFull++

@@ -100,7 +100,8 @@ func (f *forwarded) send() {
 		f.retry()
 		return
 	}
-	b := wire.AppendRequest(nil, &wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: in, Args: args})
+	b := wire.AppendRequest(nil,
+		&wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: in, Args: args})
 	s.inFlight[f] = true
 	s.order = append(s.order, f)
 	handle := func() {

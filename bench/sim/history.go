@@ -64,17 +64,20 @@ func (w *World) recordShardLoss(shard int) {
 
 // recordShardOpen records that a shard has opened on a new process and has therefore lost its watches.
 func (w *World) recordShardOpen(s *shardNode, epoch uint64) {
-	w.history = append(w.history, &historyEntry{shard: s.index, definite: true, epoch: epoch, opened: w.now, overdue: s.overdueAtOpen})
+	w.history = append(w.history,
+		&historyEntry{shard: s.index, definite: true, epoch: epoch, opened: w.now, overdue: s.overdueAtOpen})
 	s.overdueAtOpen = nil
 }
 
 // The errors that clients receive instead of a command's reply.
 const (
-	errNodeDown       reply.Error = "CLUSTERDOWN The primary for this key is down"
-	errNodeBusy       reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking too long; the command had no effect"
-	errUnknownOutcome reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed"
-	errAbandoned      reply.Error = "ERR internal error: the outcome of the command is unknown"
-	errFenced         reply.Error = "CLUSTERDOWN This node has lost quorum"
+	errNodeDown reply.Error = "CLUSTERDOWN The primary for this key is down"
+	errNodeBusy reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking too " +
+		"long; the command had no effect"
+	errUnknownOutcome reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or may " +
+		"not have been executed"
+	errAbandoned reply.Error = "ERR internal error: the outcome of the command is unknown"
+	errFenced    reply.Error = "CLUSTERDOWN This node has lost quorum"
 )
 
 func isError(text string, any ...reply.Error) bool {
@@ -120,7 +123,8 @@ func (w *World) check() {
 		if m.op != nil && m.op.noEffect {
 			w.fail("took effect, but the reply said that it had no effect: %v", m.op)
 		}
-		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.point != nil && !m.excluded }) {
+		if o := m.op; o != nil &&
+			slices.ContainsFunc(o.members, func(m *op) bool { return m.point != nil && !m.excluded }) {
 			w.fail("batch took effect, and so did some of its calls individually: %v", o)
 		}
 	}
@@ -146,7 +150,8 @@ func (w *World) checkWatchLeaks() {
 			}
 		}
 	}
-	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Freezes+w.Stats.Moved > 0 || w.o.Faults.Drop > 0 && w.o.Nodes > 1
+	lossy := w.Stats.Crashes+w.Stats.Cuts+w.Stats.Pauses+w.Stats.Freezes+w.Stats.Moved > 0 ||
+		w.o.Faults.Drop > 0 && w.o.Nodes > 1
 	if !lossy && watched != len(open) { // After faults, the messages that release watches may have been lost.
 		w.fail("shards have %d watched keys, but clients watch %d", watched, len(open))
 	}

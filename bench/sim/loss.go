@@ -84,7 +84,8 @@ func (w *World) postponeUntilLoss(o *op) {
 	for at < len(w.history) && !w.history[at].emptied {
 		at++
 	}
-	if was >= 0 && (at == len(w.history) && w.net.recentDataLoss() || at < len(w.history) && !slices.Contains(o.point.shards, w.history[at].shard)) {
+	if was >= 0 && (at == len(w.history) && w.net.recentDataLoss() ||
+		at < len(w.history) && !slices.Contains(o.point.shards, w.history[at].shard)) {
 		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at-1, o.point)
 	}
 }

@@ -34,7 +34,8 @@ func (p *process) moving() bool {
 
 // updateMove starts or ends the move of shard i according to its assignment.
 func (p *process) updateMove(i int, assigned *topology.Assignment) {
-	if m := p.moves[i]; m != nil && (assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
+	if m := p.moves[i]; m != nil &&
+		(assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
 		if s := p.shards[i]; assigned.Primary == p.number && !s.engine.Closed() {
 			p.w.trace("node %d keeps shard %d", p.number, i)
@@ -104,7 +105,9 @@ func (m *move) send(p *process) {
 	arrived := func() {
 		s.to.run(func() {
 			if s.to.receive(m, chunks) {
-				s.to.gate(s.to.last(), func() { p.w.net.sendOnce(m.to, p.number, func() { p.run(func() { m.proposeCommit(p) }) }) })
+				s.to.gate(s.to.last(), func() {
+					p.w.net.sendOnce(m.to, p.number, func() { p.run(func() { m.proposeCommit(p) }) })
+				})
 			}
 		})
 	}

@@ -165,7 +165,8 @@ func (w *World) cutRandomLinks() {
 func (n *network) recentDataLoss() bool {
 	w := n.w
 	return slices.ContainsFunc(w.nodes[1:], func(n *node) bool {
-		return n.disk == nil && n.incarnations > 0 && (n.p == nil || n.incarnations > 1 && w.now < n.started+recoveryTime)
+		return n.disk == nil && n.incarnations > 0 &&
+			(n.p == nil || n.incarnations > 1 && w.now < n.started+recoveryTime)
 	})
 }
 

@@ -73,7 +73,8 @@ func (n *node) start() {
 	}
 	n.started = w.now
 	p := &process{
-		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
+		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number),
+		submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
 		shards:       make([]*shardNode, w.o.Setup.shards),
 		peers:        make([]*peerConn, len(w.nodes)),
 		moves:        make([]*move, w.o.Setup.shards),

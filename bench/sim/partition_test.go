@@ -7,8 +7,10 @@ const partitionReplyTimeout = 13_000
 
 // partitionKinds are worlds with a lasting partition between just two nodes.
 var partitionKinds = []worldKind{
-	{"partition", 6, "Cuts VoteRequests Unknown Failed Handoffs Batches Workspaces", partitioned(Faults{}, partitionReplyTimeout)},
-	{"all partition", 6, "Cuts VoteRequests Unknown Failed Crashes Failovers Recovered Moved Pauses Panics", partitioned(allFaults, defaultReplyTimeout)},
+	{"partition", 6, "Cuts VoteRequests Unknown Failed Handoffs Batches Workspaces",
+		partitioned(Faults{}, partitionReplyTimeout)},
+	{"all partition", 6, "Cuts VoteRequests Unknown Failed Crashes Failovers Recovered Moved Pauses Panics",
+		partitioned(allFaults, defaultReplyTimeout)},
 }
 
 // partitioned generates worlds with a lasting partition, whose nodes keep their data in memory only, on disk, or on

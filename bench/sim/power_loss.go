@@ -59,9 +59,15 @@ type recoveryRound struct {
 // startRecoveryPoint starts an attempt if there is a leader.
 func (c *realCatalog) startRecoveryPoint() {
 	w, d := c.w, &c.w.control.topo
-	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
-	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool { return m.State == topology.Down })
-	m.request.Point = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
+	m := &recoveryRound{
+		c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold},
+	}
+	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
+		return m.State == topology.Down
+	})
+	m.request.Point = catalog.RecoveryPoint{
+		Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion(),
+	}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
 		m.broadcast(recovery.StepProbe)
 	}
@@ -81,7 +87,9 @@ func (m *recoveryRound) broadcast(step int) {
 				return
 			}
 			runRemotely(p, m.by, func() {
-				positions[i] = catalog.LogPosition{IncarnationID: member.IncarnationID, Position: a.Position, BootID: a.Boot}
+				positions[i] = catalog.LogPosition{
+					IncarnationID: member.IncarnationID, Position: a.Position, BootID: a.Boot,
+				}
 				if left--; left == 0 {
 					m.onResponses(step, positions)
 				}
@@ -109,7 +117,9 @@ func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 		m.request.Point.Positions = positions
 		m.broadcast(recovery.StepSync)
 	default:
-		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Point.Positions, began: m.began}
+		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{
+			positions: m.request.Point.Positions, began: m.began,
+		}
 		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Point), nil)
 	}
 }
@@ -120,7 +130,8 @@ func (w *World) blackout() {
 	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()
 	for _, m := range w.control.topo.Members {
-		if p := w.nodes[m.Number].p; last.PositionOf(m.IncarnationID).BootID != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
+		if p := w.nodes[m.Number].p; last.PositionOf(m.IncarnationID).BootID != w.nodes[m.Number].boot ||
+			p != nil && p.incarnation != m.Incarnation {
 			return
 		}
 	}

@@ -69,7 +69,9 @@ func (w *World) replay() {
 
 func newReference(w *World) (*reference, func()) {
 	s := w.o.Setup
-	e := engine.New(engine.Options{Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config})
+	e := engine.New(engine.Options{
+		Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
+	})
 	e.KS.Advance(startTime)
 	system := system.New(slog.New(slog.DiscardHandler))
 	h, err := shard.Spawn(system, 0, e)
@@ -81,7 +83,8 @@ func newReference(w *World) (*reference, func()) {
 	h.Unlock()
 	env := saga.NewEnv(s.table, topology.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
-	r := &reference{w: w, runner: env.NewRunner(), engine: e, watches: map[*op][]saga.Watch{}, expiredBy: map[string]*process{}, moved: map[int]bool{}}
+	r := &reference{w: w, runner: env.NewRunner(), engine: e, watches: map[*op][]saga.Watch{},
+		expiredBy: map[string]*process{}, moved: map[int]bool{}}
 	r.lost = map[*historyEntry][]savedKey{}
 	return r, func() {
 		system.Shutdown()
@@ -104,7 +107,8 @@ func (r *reference) compare(o *op) {
 	}
 	got, blocked := r.run(o)
 	if o.replied && !o.unknown && !o.noEffect && (blocked != o.blocked || got != o.text) {
-		r.w.fail("%v\nreplied %q, blocked %v;\nthe serial replay gives %q, blocked %v", o, o.text, o.blocked, got, blocked)
+		r.w.fail("%v\nreplied %q, blocked %v;\nthe serial replay gives %q, blocked %v",
+			o, o.text, o.blocked, got, blocked)
 	}
 }
 
@@ -156,7 +160,9 @@ func (s *Setup) do(e *engine.Engine, db int, words []string) string {
 	args, out := toArgs(words), &reply.Writer{}
 	info, _ := s.table.Resolve(args)
 	// The command runs at the shard's current time.
-	e.Handle(&engine.Request{Cmd: info, DB: db, Slot: slot.Of(args[info.KeyPos]), Key: info.KeyPos, Args: args, Out: out})
+	e.Handle(&engine.Request{
+		Cmd: info, DB: db, Slot: slot.Of(args[info.KeyPos]), Key: info.KeyPos, Args: args, Out: out,
+	})
 	return string(out.Buf)
 }
 

@@ -71,7 +71,8 @@ func (p *process) tickReplication() {
 	}
 	for _, o := range slices.Clone(p.senders) {
 		m := d.Member(o.at.Member)
-		switch unwanted := !o.switchBackOnly && !slices.Contains(wanted, m.Number) && placement.CanDropReplica(d, m, ready); {
+		switch unwanted := !o.switchBackOnly && !slices.Contains(wanted, m.Number) &&
+			placement.CanDropReplica(d, m, ready); {
 		case m.IncarnationID != o.at.IncarnationID: // The catalog removed the replica along with its incarnation.
 			o.close()
 		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing:
@@ -109,7 +110,9 @@ func newReplicaSender(p *process, at topology.Replica, to *process) *replicaSend
 // tick performs the next step for the replica.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Topology.Load()
-	underReplicated := slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
+	underReplicated := slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+		return a.Primary == p.number && a.UnderReplicated
+	})
 	switch {
 	case o.full() && p.w.chance(outOfMemoryRate):
 		p.w.Stats.ReplicasEvicted++
@@ -180,7 +183,9 @@ func (o *replicaSender) syncNextChunk() {
 		ops, _ = f.scan.Next(syncChunk, false)
 	case f.scan.Finish(func(b []byte) { ops = append(ops, b...) }):
 		if done = true; log.DecidedUpTo() >= o.log.From() {
-			log.Barrier(func(position uint64) { o.send(standby.SnapshotEndFrame(f.s.index, f.s.engine, ops, position)) })
+			log.Barrier(func(position uint64) {
+				o.send(standby.SnapshotEndFrame(f.s.index, f.s.engine, ops, position))
+			})
 		}
 	}
 	if done {
@@ -206,7 +211,9 @@ func (o *replicaSender) reportInSync(all []topology.StoredShard) {
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k topology.StoredShard) bool {
-		return slices.ContainsFunc(p.senders, func(o *replicaSender) bool { return o.gatesOutput && o.epochs[k.Shard] != k.Epoch })
+		return slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
+			return o.gatesOutput && o.epochs[k.Shard] != k.Epoch
+		})
 	})
 	c.propose(p, catalog.NewMarkReplicated(me, all), nil)
 }
@@ -245,11 +252,12 @@ func (o *replicaSender) remove() {
 		o.close()
 	case p.w.now >= o.until:
 		o.until = p.w.now + reproposeAfter
-		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), o.incarnation(), false), func(r catalog.Result) {
-			if r.Refused == catalog.Accepted {
-				o.close()
-			}
-		})
+		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), o.incarnation(), false),
+			func(r catalog.Result) {
+				if r.Refused == catalog.Accepted {
+					o.close()
+				}
+			})
 	}
 }
 

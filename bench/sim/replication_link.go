@@ -80,7 +80,8 @@ func (p *pipe) deliver() {
 	}
 	switch {
 	case p.l.broken:
-	case w.net.isCut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil, p == &p.l.outbound && p.l.backpressured():
+	case w.net.isCut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil,
+		p == &p.l.outbound && p.l.backpressured():
 		w.after(w.between(20, 200), p.deliver)
 	default:
 		p.queue[0]()
@@ -133,7 +134,9 @@ func (l *replicationLink) open() bool {
 	if before != nil {
 		before.end().Close()
 	}
-	l.replica = &replica{primary: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.formerData(l.to.w)), position: l.begin}
+	l.replica = &replica{
+		primary: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.formerData(l.to.w)), position: l.begin,
+	}
 	l.to.replicas[l.from] = l.replica
 	return true
 }
@@ -152,7 +155,8 @@ func (l *replicationLink) send(frame []byte) {
 func (r *replica) receive(frame []byte) {
 	if records, end := standby.ParseRecords(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
-			r.at.w.fail("node %d holds the log of node %d up to %d, but receives it from %d", r.at.number, r.primary.number, r.position, begin)
+			r.at.w.fail("node %d holds the log of node %d up to %d, but receives it from %d",
+				r.at.number, r.primary.number, r.position, begin)
 		}
 		r.position, r.tail = end, append(r.tail, records...)
 	}
@@ -211,7 +215,8 @@ func (r *replica) end() *replay.State {
 // in place of a process that can no longer serve.
 func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
-	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number), s.ByID(string(e.GetFailover().GetCandidate().GetId()))
+	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number),
+		s.ByID(string(e.GetFailover().GetCandidate().GetId()))
 	was := w.control.processes[dead.IncarnationID]
 	if !dead.HasInSyncReplica(&successor.Member) {
 		w.fail("node %d is promoted in place of node %d but is not an in-sync replica", successor.Number, dead.Number)
@@ -239,7 +244,8 @@ func (w *World) checkInSyncReplicas() {
 				continue
 			}
 			if r := at.replicas[primary]; r == nil || r.position < primary.written {
-				w.fail("node %d is an in-sync replica of node %d, whose log was committed up to %d, but it holds %+v", c.Member, m.Number, primary.written, r)
+				w.fail("node %d is an in-sync replica of node %d, whose log was committed up to %d, but it holds %+v",
+					c.Member, m.Number, primary.written, r)
 			}
 		}
 	}
@@ -252,8 +258,11 @@ func (w *World) fullyReplicated() bool {
 	d := &w.control.topo
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
-		if p == nil || p.incarnation != m.Incarnation || p.stoppingSince != 0 || m.Restarting || p.switchover != nil || !hasPlacedReplicas(d, &m) ||
-			slices.ContainsFunc(p.senders, func(o *replicaSender) bool { return o.gatesOutput && (!o.inSync || o.unresponsive()) }) {
+		if p == nil || p.incarnation != m.Incarnation || p.stoppingSince != 0 || m.Restarting || p.switchover != nil ||
+			!hasPlacedReplicas(d, &m) ||
+			slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
+				return o.gatesOutput && (!o.inSync || o.unresponsive())
+			}) {
 			return false
 		}
 	}

@@ -244,7 +244,9 @@ func (l peerLinks) Unwatch(to topology.MemberNumber, shard, db int, key []byte) 
 	return l.sendKeyOp(to, shard, db, key, (*engine.Engine).Unwatch)
 }
 
-func (l peerLinks) sendKeyOp(to topology.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
+func (l peerLinks) sendKeyOp(
+	to topology.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key),
+) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false

@@ -49,7 +49,9 @@ func (s *Setup) newEnv(number topology.MemberNumber) *saga.Env {
 	env.Scripts = s.scripts
 	env.Config.Store(s.config)
 	env.NewWorkspace = func() *engine.Engine {
-		return engine.New(engine.Options{Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}})
+		return engine.New(engine.Options{
+			Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{},
+		})
 	}
 	env.Topology = topology.NewStore(&topology.Topology{
 		Slots: s.slots, Self: number, Assignments: make([]topology.Assignment, s.shards),

@@ -156,7 +156,8 @@ func (s *shardNode) do(f func()) {
 		return
 	}
 	if e := s.engine; !e.Closed() && e.Epoch() < w.lastEpoch[s.index] && !e.Sealed() && !s.p.superseded {
-		w.fail("shard %d runs on node %d at epoch %d after epoch %d", s.index, s.p.number, e.Epoch(), w.lastEpoch[s.index])
+		w.fail("shard %d runs on node %d at epoch %d after epoch %d",
+			s.index, s.p.number, e.Epoch(), w.lastEpoch[s.index])
 	}
 	f()
 	s.settle()

@@ -25,7 +25,8 @@ var (
 
 // allFaults enables all common faults. They hit several nodes at once if the nodes keep their data.
 var allFaults = Faults{
-	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03, Move: 0.05, Skew: 2000,
+	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03,
+	Move: 0.05, Skew: 2000,
 }
 
 // worldKind is a family of worlds, with one world for each seed.
@@ -48,10 +49,13 @@ var worldKinds = slices.Concat([]worldKind{
 	{"calm", 6, "Commits Blocked Handoffs Wounds Batches Expired SharedLocks Workspaces", cluster(Faults{})},
 	{"lossy", 6, "Dropped Duplicated Slowed Panics Skewed Confirms Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Skew: 60_000})},
-	{"moves", 6, "Moves Moved Late Refused Batches Expired SharedLocks Workspaces", cluster(Faults{Move: 0.2, Lag: 0.2, Duplicate: 0.02, Slow: 0.02})},
-	{"pauses", 6, "Pauses Downs Ups Fenced Late Stalls Skewed Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
+	{"moves", 6, "Moves Moved Late Refused Batches Expired SharedLocks Workspaces",
+		cluster(Faults{Move: 0.2, Lag: 0.2, Duplicate: 0.02, Slow: 0.02})},
+	{"pauses", 6,
+		"Pauses Downs Ups Fenced Late Stalls Skewed Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Pause: 0.1, Lag: 0.2, Stall: 0.01, Skew: 5000})},
-	{"cuts", 6, "Cuts OneWay Downs Ups Fenced Late Dropped Skewed Confirms VoteRequests Unknown Failed Batches Expired SharedLocks Workspaces",
+	{"cuts", 6, "Cuts OneWay Downs Ups Fenced Late Dropped Skewed Confirms VoteRequests Unknown Failed Batches " +
+		"Expired SharedLocks Workspaces",
 		cluster(Faults{Cut: 0.05, Lag: 0.2, Drop: 0.01, Slow: 0.02, Skew: 50})},
 	{"crashes", 6, "Crashes Restarts Downs Late Confirms Unknown Failed Batches Expired SharedLocks Workspaces",
 		cluster(Faults{Crash: 0.03, Lag: 0.2, Slow: 0.02, SetBack: true})},
@@ -59,14 +63,18 @@ var worldKinds = slices.Concat([]worldKind{
 		cluster(Faults{Crash: 0.03, Move: 0.3, Lag: 0.2, Slow: 0.02})},
 	{"disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Disks = true })},
-	{"all disks", 6, "Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
+	{"all disks", 6,
+		"Crashes Restarts Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Disks = true })},
 	{"replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
-	{"all replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches Workspaces Pauses Cuts Panics",
+	{"all replicated", 6, "Crashes Restarts Failovers Recovered Discarded Moved VoteRequests Unknown Batches " +
+		"Workspaces Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
 	{"restarts", 6, "SwitchedOver SwitchedBack Restarts Failovers Blocked Batches Workspaces",
-		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
+		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+			o.Replicated, o.Think = true, 800
+		})},
 	{"all restarts", 6, "SwitchedOver Restarts Failovers Recovered Moved Batches Pauses Cuts Panics",
 		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"expiry", 6, "Slowed Panics Batches Expired SharedLocks Workspaces ExpiryUpgrades", func(seed uint64) Options {
@@ -75,21 +83,30 @@ var worldKinds = slices.Concat([]worldKind{
 		return o
 	}},
 	{"slices", 6, "Crashes Restarts Moves Moved Duplicated Slowed Batches", with(cluster(
-		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
+		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) {
+		o.Slices = true
+	})},
 	{"sliced replicated", 6, "Crashes Restarts Failovers Moved Batches",
-		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Slices = true, true })},
+		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+			o.Replicated, o.Slices = true, true
+		})},
 	{"catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Recovered Discarded Moved Batches",
-		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
-	{"all catalog", 6, "Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
+		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) {
+			o.RealCatalog, o.Replicated, o.Think = true, true, 600
+		})},
+	{"all catalog", 6,
+		"Crashes Failovers Elections FullSyncs Compared Added Removed Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
 	{"catalog disks", 6, "Crashes Restarts Elections Recovered Discarded Moved Batches Pauses Cuts Panics Downs Ups",
 		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Truncations Discarded Recovered Crashes Moved Batches Cuts", with(cluster(
-		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Duplicate: 0.02, Skew: 2000},
+		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02,
+			Duplicate: 0.02, Skew: 2000},
 	), func(o *Options) { o.RealCatalog, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Duplicated Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed ",
 		cluster(Faults{
-			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
+			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01,
+			Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
 }, checkpointKinds, memberKinds, partitionKinds)
 
@@ -208,13 +225,21 @@ var faultPoints = []struct {
 	count func(s *Stats) int
 }{
 	{"coordinator", func(o *Options, at int) { o.CrashAt = at }, func(s *Stats) int { return s.Panics }},
-	{"node", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, 1000 }, func(s *Stats) int { return s.Crashes }},
-	{"node permanently", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, forever }, func(s *Stats) int { return s.Crashes }},
-	{"node with a disk", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Disks = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
+	{"node", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor = at, true, 1000 }, func(s *Stats) int {
+		return s.Crashes
+	}},
+	{"node permanently", func(o *Options, at int) {
+		o.CrashAt, o.CrashNode, o.DownFor = at, true, forever
+	}, func(s *Stats) int { return s.Crashes }},
+	{"node with a disk", func(o *Options, at int) {
+		o.CrashAt, o.CrashNode, o.DownFor, o.Disks = at, true, 1000, true
+	}, func(s *Stats) int { return s.Crashes }},
 	{"node with a disk permanently", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.DownFor, o.Disks, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
-	{"node with a replica", func(o *Options, at int) { o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true }, func(s *Stats) int { return s.Crashes }},
+	{"node with a replica", func(o *Options, at int) {
+		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated = at, true, 1000, true
+	}, func(s *Stats) int { return s.Crashes }},
 	{"node with a replica permanently", func(o *Options, at int) {
 		o.CrashAt, o.CrashNode, o.DownFor, o.Replicated, o.ReplyTimeout = at, true, forever, true, 15_000
 	}, func(s *Stats) int { return s.Crashes }},
@@ -231,7 +256,8 @@ func TestEveryFaultPoint(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			for seed := range *worlds {
 				o := Options{
-					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, Think: 20, ReplyTimeout: 5000, Seed: *first + uint64(seed),
+					Setup: newSetup(t, 4), Nodes: 3, Clients: 3, Calls: 5, Think: 20, ReplyTimeout: 5000,
+					Seed: *first + uint64(seed),
 				}
 				for at := 1; !t.Failed(); at++ {
 					a.cut(&o, at)

@@ -67,7 +67,8 @@ func (a *controlPlane) assignReplicas() {
 // failOver promotes the replica of a member whose process has exited or is presumed to have.
 func (a *controlPlane) failOver(m *topology.Member) {
 	successor, was := a.topo.Member(m.InSync[0].Member), a.processes[m.IncarnationID]
-	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID || was == nil {
+	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID ||
+		was == nil {
 		return
 	}
 	a.w.Stats.Failovers++
@@ -85,7 +86,10 @@ func (a *controlPlane) failOver(m *topology.Member) {
 			s.Epoch++
 		}
 	}
-	former := []topology.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
+	former := []topology.PreviousIncarnation{
+		{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID,
+			SourceLog: m.IncarnationID},
+	}
 	for _, f := range a.topo.PreviousIncarnations {
 		if f.Member == m.Number {
 			f.Member, f.SourceLog = successor.Number, m.IncarnationID
@@ -93,14 +97,16 @@ func (a *controlPlane) failOver(m *topology.Member) {
 		former = append(former, f)
 	}
 	a.topo.PreviousIncarnations = former
-	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [topology.MaxReplicationFactor - 1]topology.Replica{}
+	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [topology.MaxReplicationFactor -
+		1]topology.Replica{}
 	a.publish()
 }
 
 // readLog replays the log of another process and returns the resulting state.
 func (p *process) readLog(image *vfs.Memory) *replay.State {
 	store, found, err := persist.Open(persist.Options{
-		FS: image.AfterProcessExit(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
+		FS: image.AfterProcessExit(), Log: changelog.New(), Makers: shard.Makers(),
+		Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
 	})
 	if err != nil {
 		p.w.fail("node %d cannot read the log of another node: %v", p.number, err)
@@ -161,7 +167,8 @@ func (s *shardNode) openPromoted(assigned *topology.Assignment) bool {
 	retained := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
 	defer retained.Txns.ShardDone(s.index)
 	if retained.Data == nil || !assigned.Matches(retained.StoredShard) {
-		p.w.fail("shard %d was lost with incarnation %d; the replica holds %+v", s.index, assigned.PromotedFrom, retained.StoredShard)
+		p.w.fail("shard %d was lost with incarnation %d; the replica holds %+v",
+			s.index, assigned.PromotedFrom, retained.StoredShard)
 		return false
 	}
 	s.adopt(assigned, retained.Data)

@@ -41,7 +41,9 @@ func (w *World) gracefulRestart() {
 	d := &w.control.topo
 	x := &simpleSwitchover{from: w.randomNode().p, temporary: true, since: w.now}
 	to := d.Member(x.from.number).InSync[0].Member
-	if i := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
+	if i := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool {
+		return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary
+	}); i >= 0 {
 		x.from, to, x.temporary = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
 	}
 	if to == 0 || !x.from.node.mayFail() {
@@ -107,7 +109,9 @@ func (x *simpleSwitchover) commit() {
 		if epoch == 0 {
 			continue
 		}
-		a := topology.Assignment{Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID}
+		a := topology.Assignment{
+			Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID,
+		}
 		if x.temporary {
 			a.PreferredPrimary = p.number
 			w.Stats.SwitchedOver++
@@ -145,7 +149,8 @@ func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
 	})
 	if retained.Epoch != assigned.Epoch-1 || promised {
-		p.w.fail("shard %d was switched over with epoch %d for epoch %d; has a prepared saga: %v", s.index, retained.Epoch, assigned.Epoch, promised)
+		p.w.fail("shard %d was switched over with epoch %d for epoch %d; has a prepared saga: %v",
+			s.index, retained.Epoch, assigned.Epoch, promised)
 		return false
 	}
 	delete(found.Shards, s.index)

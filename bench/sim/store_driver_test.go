@@ -8,8 +8,10 @@ import (
 
 // checkpointKinds are the worlds whose stores sync and write checkpoints.
 var checkpointKinds = []worldKind{
-	{"checkpoints", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
-		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
+	{"checkpoints", 6,
+		"Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
+		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001},
+			func(*Options) {})},
 	{"fsync always", 6, "Rounds Interrupted Resumed DiskFull SlowSyncs PowerLosses Torn Digests Flips Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
@@ -18,10 +20,15 @@ var checkpointKinds = []worldKind{
 			DiskFaults{Policy: persist.Always, Fail: 0.005, Power: 0.6}, func(*Options) {})},
 	{"lost disks", 6, "Rounds PromotedCheckpoints Failovers DiskFull SlowSyncs Digests FullSyncs Recovered Moved",
 		withDiskFaults(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
-			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
+			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) {
+				o.Replicated, o.Think = true, 600
+			})},
 	{"recovery points", 6, "Rounds Interrupted Resumed Blackouts Truncations Discarded SlowSyncs Torn Digests",
-		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
-			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
+		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05,
+			Slow: 0.02, Duplicate: 0.02},
+			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) {
+				o.Think, o.Calls = 100, 60
+			})},
 }
 
 // count returns how many seeds of a kind to run. Kinds with checkpoints and memberKinds are slower, so they get fewer

@@ -83,7 +83,9 @@ func (p *process) tickGracefulRestart() {
 		}
 	case c.leader.p == p && w.o.Nodes > 2:
 	case len(own) > 0:
-		if i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.inSync && d.Member(o.at.Member).AcceptsShards() }); i >= 0 {
+		if i := slices.IndexFunc(p.senders, func(o *replicaSender) bool {
+			return o.inSync && d.Member(o.at.Member).AcceptsShards()
+		}); i >= 0 {
 			p.senders[i].startSwitchover(own, true)
 		}
 	case p.mayStop() && w.faultsStopped:
@@ -97,7 +99,8 @@ func (p *process) tickGracefulRestart() {
 // is about to be removed or declared down.
 func (p *process) mayStop() bool {
 	return p.w.control.topo.CanFailOver(p.number) && !slices.ContainsFunc(p.senders, func(o *replicaSender) bool {
-		return o.gatesOutput && (!o.inSync || o.unresponsive() || !o.to.reachesQuorum() || !o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseDuration/2))
+		return o.gatesOutput && (!o.inSync || o.unresponsive() || !o.to.reachesQuorum() ||
+			!o.to.lease.Valid(o.to.node.monotonic()+catalog.LeaseDuration/2))
 	})
 }
 
@@ -119,7 +122,8 @@ func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
 	for _, m := range d.Members {
 		at, to := topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
 		i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.at == at })
-		switch switchBackOnly := m.State == topology.Up && len(shardsHeldFor(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
+		switch switchBackOnly := m.State == topology.Up && len(shardsHeldFor(d, m.Number)) > 0 &&
+			!slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.senders[i].switchBackOnly && !switchBackOnly:
 			p.senders[i].close()
 		case i < 0 && switchBackOnly && to != nil && to.to.incarnation == m.Incarnation:
@@ -140,7 +144,8 @@ func (p *process) switchBack() {
 	d := p.env.Topology.Load()
 	for _, o := range p.senders {
 		held, m := shardsHeldFor(d, o.at.Member), d.Member(o.at.Member)
-		if len(held) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == topology.Up && (o.inSync || o.switchBackOnly) && !o.removing && hasEpochs(o.epochs, held) {
+		if len(held) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == topology.Up &&
+			(o.inSync || o.switchBackOnly) && !o.removing && hasEpochs(o.epochs, held) {
 			o.startSwitchover(held, false)
 			return
 		}
@@ -191,7 +196,8 @@ func (g *switchover) tick(p *process) {
 		return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed()
 	}
 	switch {
-	case slices.ContainsFunc(g.shards, moved), g.decidedEpoch != 0 && d.Epoch >= g.decidedEpoch, g.step < proposing && (w.now > g.until || g.to.removing):
+	case slices.ContainsFunc(g.shards, moved), g.decidedEpoch != 0 && d.Epoch >= g.decidedEpoch,
+		g.step < proposing && (w.now > g.until || g.to.removing):
 		if p.switchover = nil; g.step == cancelling {
 			w.Stats.SwitchoversCancelled++
 		}
@@ -214,21 +220,23 @@ func (g *switchover) tick(p *process) {
 		g.to.broken = true
 	case g.step == proposing && g.until == 0:
 		g.until = w.now + reproposeAfter
-		c.propose(p, catalog.NewSwitchover(c.memberSeenBy(p, p.number), g.to.incarnation(), g.shards, g.temporary), func(r catalog.Result) {
-			switch {
-			case r.Refused == catalog.Accepted:
-				g.decidedEpoch, g.until = r.Epoch, w.now+forever
-			case r.Refused == catalog.StaleEpoch && g.step == proposing && g.decidedEpoch == 0:
-				g.until = 0 // Propose again.
-			}
-		})
+		c.propose(p, catalog.NewSwitchover(c.memberSeenBy(p, p.number), g.to.incarnation(), g.shards, g.temporary),
+			func(r catalog.Result) {
+				switch {
+				case r.Refused == catalog.Accepted:
+					g.decidedEpoch, g.until = r.Epoch, w.now+forever
+				case r.Refused == catalog.StaleEpoch && g.step == proposing && g.decidedEpoch == 0:
+					g.until = 0 // Propose again.
+				}
+			})
 	case g.step == cancelling && w.now >= g.until: // After this entry, a delayed switchover entry has no effect.
 		g.until = w.now + reproposeAfter
-		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), g.to.incarnation(), false), func(r catalog.Result) {
-			if r.Refused == catalog.Accepted {
-				g.decidedEpoch, g.until = r.Epoch, w.now+forever
-			}
-		})
+		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), g.to.incarnation(), false),
+			func(r catalog.Result) {
+				if r.Refused == catalog.Accepted {
+					g.decidedEpoch, g.until = r.Epoch, w.now+forever
+				}
+			})
 	}
 }
 
@@ -303,7 +311,8 @@ func (l *switchoverState) free() {
 func switchoverPending(p, from *process) bool {
 	known := p.env.Topology.Load().Assignments
 	for i, a := range p.w.control.topo.Assignments {
-		if a.FromSwitchover() && a.Primary == p.number && p.w.control.processes[a.PromotedFrom] == from && (known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
+		if a.FromSwitchover() && a.Primary == p.number && p.w.control.processes[a.PromotedFrom] == from &&
+			(known[i].Epoch < a.Epoch || p.promotion.resume != nil) {
 			return true
 		}
 	}
@@ -315,7 +324,8 @@ func (s *shardNode) openAfterSwitchover(assigned *topology.Assignment) bool {
 	p := s.p
 	got := p.received[s.index]
 	if got.KS == nil || got.Epoch != assigned.Epoch-1 {
-		p.w.fail("shard %d was switched over at epoch %d, but the replica is at epoch %d", s.index, assigned.Epoch, got.Epoch)
+		p.w.fail("shard %d was switched over at epoch %d, but the replica is at epoch %d",
+			s.index, assigned.Epoch, got.Epoch)
 		return false
 	}
 	if delete(p.received, s.index); assigned.PreferredPrimary != 0 {

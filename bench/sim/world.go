@@ -244,8 +244,9 @@ func add(into, from reflect.Value) {
 func NewWorld(o Options) *World {
 	w := &World{
 		schedule: schedule{rng: rand.New(rand.NewPCG(o.Seed, 0)), now: startTime},
-		o:        o, calls: map[engine.SagaID]*op{}, lastEpoch: make([]uint64, o.Setup.shards), clockBounds: make([]clockBound, o.Setup.shards),
-		nodes: make([]*node, o.Nodes+1),
+		o:        o, calls: map[engine.SagaID]*op{}, lastEpoch: make([]uint64, o.Setup.shards),
+		clockBounds: make([]clockBound, o.Setup.shards),
+		nodes:       make([]*node, o.Nodes+1),
 	}
 	w.net.w, w.control.w = w, w
 	if o.ReplyTimeout == 0 {
@@ -372,13 +373,15 @@ func (w *World) stopFaults() {
 
 // healed reports whether all nodes are serving and all shards are fully replicated.
 func (w *World) healed() bool {
-	return (!w.o.Replicated || w.fullyReplicated()) && !slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
+	return (!w.o.Replicated || w.fullyReplicated()) &&
+		!slices.ContainsFunc(w.nodes[1:], func(n *node) bool { return n.p == nil || !n.p.serving() })
 }
 
 // converged reports whether all nodes are serving with the same topology and are connected to each other.
 func (w *World) converged() bool {
 	for _, n := range w.nodes[1:] {
-		if n.p == nil || !n.p.serving() || n.p.driver.refusesWrites() || n.p.env.Topology.Load().Epoch != w.control.topo.Epoch {
+		if n.p == nil || !n.p.serving() || n.p.driver.refusesWrites() ||
+			n.p.env.Topology.Load().Epoch != w.control.topo.Epoch {
 			return false
 		}
 		for _, o := range w.nodes[1:] {
@@ -441,14 +444,16 @@ func (w *World) settled() bool {
 func (w *World) reportLeaks() {
 	for _, n := range w.nodes[1:] {
 		if n.p.conns.waits() {
-			w.fail("node %d: held output or unread input remains; the log is committed up to %d of %d", n.number, n.p.written, n.p.last())
+			w.fail("node %d: held output or unread input remains; the log is committed up to %d of %d",
+				n.number, n.p.written, n.p.last())
 		}
 		if live := n.p.sagas.Live(); live > 0 {
 			w.fail("node %d: %d sagas or participants are still live", n.number, live)
 		}
 		for _, s := range n.p.shards {
 			if s != nil && (s.engine.SagaCount() > 0 || s.engine.AnyLocked()) {
-				w.fail("node %d, shard %d: %d sagas, locked %v", n.number, s.index, s.engine.SagaCount(), s.engine.AnyLocked())
+				w.fail("node %d, shard %d: %d sagas, locked %v",
+					n.number, s.index, s.engine.SagaCount(), s.engine.AnyLocked())
 			}
 		}
 		if n.p.moving() {

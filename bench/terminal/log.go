@@ -19,7 +19,9 @@ func LogHandler(w io.Writer, level slog.Leveler, humanReadable bool) slog.Handle
 
 func newLogHandler(w io.Writer, style Style, level slog.Leveler) slog.Handler {
 	line := &logLine{w: w, style: style}
-	return &logHandler{slog.NewTextHandler(line, &slog.HandlerOptions{Level: level, ReplaceAttr: dropHeaderAttrs}), line}
+	return &logHandler{
+		slog.NewTextHandler(line, &slog.HandlerOptions{Level: level, ReplaceAttr: dropHeaderAttrs}), line,
+	}
 }
 
 // logHandler formats the time, level and message itself, and leaves the attributes to the embedded handler.

@@ -28,7 +28,8 @@ var Program = sync.OnceValue(func() string {
 
 // goRunExecutable matches the path of an executable built by `go run`, which is in a temporary directory the first time
 // and in the build cache after that.
-var goRunExecutable = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
+var goRunExecutable = regexp.MustCompile(
+	`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
 
 // program implements Program for the given argv[0] and executable path. inModule is set if the working directory is the
 // module root.

@@ -11,7 +11,8 @@ import (
 
 // Suggested commands can be pasted, however the program was started.
 func TestProgram(t *testing.T) {
-	const cached = "/home/a/.cache/go-build/5d/5df9dbdf1669a89dd053b69c0c6a67663f97f7bfbb017ad364507caa1230fac0-d/troupe"
+	const cached = "/home/a/.cache/go-build/5d/5df9dbdf1669a89dd053b69c0c6a67663f97f7bfbb017ad364507caa1230fac0-d" +
+		"/troupe"
 	for _, c := range []struct {
 		word, executable string
 		inModule         bool
@@ -21,7 +22,8 @@ func TestProgram(t *testing.T) {
 		{"troupe", "/home/a/go/bin/troupe", true, "troupe"},
 		{"./troupe", "/home/a/troupe/troupe", true, "./troupe"},
 		{"/opt/my tools/troupe", "/opt/my tools/troupe", false, "'/opt/my tools/troupe'"},
-		{"/tmp/go-build1932810211/b001/exe/troupe", "/tmp/go-build1932810211/b001/exe/troupe", true, "go run ./cmd/troupe"},
+		{"/tmp/go-build1932810211/b001/exe/troupe", "/tmp/go-build1932810211/b001/exe/troupe", true,
+			"go run ./cmd/troupe"},
 		{cached, cached, true, "go run ./cmd/troupe"},
 		{cached, cached, false, "go run github.com/troupedb/troupe/cmd/troupe"},
 		{"../go-build/troupe", "/src/go-build/troupe", false, "../go-build/troupe"},
@@ -34,8 +36,9 @@ func TestProgram(t *testing.T) {
 
 func TestHints(t *testing.T) {
 	for text, want := range map[string]string{
-		"see `troupe cluster status`, or start it with `troupe`": "see `./troupe cluster status`, or start it with `./troupe`",
-		"the cluster troupe, `troupes`":                          "the cluster troupe, `troupes`",
+		"see `troupe cluster status`, or start it with `troupe`": "see `./troupe cluster status`, or start it with " +
+			"`./troupe`",
+		"the cluster troupe, `troupes`": "the cluster troupe, `troupes`",
 	} {
 		if got := expandHints(text, "./troupe"); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -62,8 +65,9 @@ func TestScreenExpandsHints(t *testing.T) {
 func TestClosest(t *testing.T) {
 	flags := []string{"port", "bind", "join", "name", "log-level", "requirepass", "bootstrap-expect", "gossip-port"}
 	for word, want := range map[string]string{
-		"prot": "port", "ports": "port", "loglevel": "log-level", "requirepas": "requirepass", "expect": "bootstrap-expect",
-		"pass": "requirepass", "x": "", "": "", "appendonly": "", "verbose": "",
+		"prot": "port", "ports": "port", "loglevel": "log-level", "requirepas": "requirepass",
+		"expect": "bootstrap-expect",
+		"pass":   "requirepass", "x": "", "": "", "appendonly": "", "verbose": "",
 	} {
 		if got := Closest(word, flags); got != want {
 			t.Errorf("%q: %q, want %q", word, got, want)

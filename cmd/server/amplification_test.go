@@ -52,8 +52,10 @@ func TestPatternWorkIsLimited(t *testing.T) {
 	expensive, cheap := subscribe("*"+run+"%d*", 20), subscribe("__key*@%d__:*", 1)
 	for _, c := range clients {
 		expect(t, c, "0", "PUBLISH", long[:600], "x")
-		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered("*p%d*", 1025)...)...)
-		wantError(t, c, "ERR too many pattern subscriptions", append([]any{"PSUBSCRIBE"}, numbered(long+"*%d*", 1)...)...)
+		wantError(t, c, "ERR too many pattern subscriptions",
+			append([]any{"PSUBSCRIBE"}, numbered("*p%d*", 1025)...)...)
+		wantError(t, c, "ERR too many pattern subscriptions",
+			append([]any{"PSUBSCRIBE"}, numbered(long+"*%d*", 1)...)...)
 		wantError(t, c, "ERR too many patterns", repeated([]any{"CONFIG", "GET"}, 257, "*")...)
 		wantError(t, c, reply.ErrPatternTooComplex, "CONFIG", "GET", "*"+run+run)
 		wantError(t, c, reply.ErrPatternTooComplex, "KEYS", strings.Repeat("["+run+"]", 2))
@@ -82,8 +84,9 @@ func TestLargeValueIsProcessedOnce(t *testing.T) {
 	resultOf(t, clients[0], "SETBIT", "bits", 64<<20, 1)
 	resultOf(t, clients[0], repeated([]any{"XADD", "x", "1-1"}, 200000, "f", "v")...)
 	resultOf(t, clients[0], "XGROUP", "CREATE", "x", "g", "$")
-	resultOf(t, clients[0], slices.Concat([]any{"EVAL", "for _, k in ipairs(KEYS) do redis.call('SADD', k, 1) end return 1",
-		len(small)}, small)...)
+	resultOf(t, clients[0],
+		slices.Concat([]any{"EVAL", "for _, k in ipairs(KEYS) do redis.call('SADD', k, 1) end return 1",
+			len(small)}, small)...)
 	for _, c := range clients {
 		for _, key := range []string{"z", "s"} {
 			expect(t, c, "1", repeated([]any{"ZINTERCARD", n}, n, key)...)
@@ -153,7 +156,8 @@ func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 func skipLargeRequests(t *testing.T) {
 	t.Helper()
 	slowtest.Skip(t)
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if info, ok := debug.ReadBuildInfo(); ok &&
+		slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("large requests are too slow under the race detector")
 	}
 }

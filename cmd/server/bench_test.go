@@ -26,7 +26,8 @@ func BenchmarkCluster(b *testing.B) {
 		pair   bool
 		shards int
 	}{
-		{"GET", 1, false, 16}, {"SET", 1, true, 16}, {"MGET", 10, false, 16}, {"MSET", 10, true, 16}, {"MGET", 10, false, 256}, {"MSET", 10, true, 256},
+		{"GET", 1, false, 16}, {"SET", 1, true, 16}, {"MGET", 10, false, 16}, {"MSET", 10, true, 16},
+		{"MGET", 10, false, 256}, {"MSET", 10, true, 256},
 	} {
 		b.Run(fmt.Sprint(kind.name, "/", kind.shards), func(b *testing.B) {
 			nodes, _ := startStaticCluster(b, 3, kind.shards, false)

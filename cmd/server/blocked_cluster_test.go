@@ -33,7 +33,8 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 			return fmt.Sprint([]string{v.Key, v.Member.(string)}), err
 		},
 		"XREAD": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
-			v, err := c.XRead(ctx, &redis.XReadArgs{Streams: append(keys, "$", "$", "$", "$"), Block: 20 * time.Second}).Result()
+			v, err := c.XRead(ctx,
+				&redis.XReadArgs{Streams: append(keys, "$", "$", "$", "$"), Block: 20 * time.Second}).Result()
 			if err != nil {
 				return "", err
 			}
@@ -117,7 +118,8 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 	}
 	times := map[string]int{}
 	for i := range entries {
-		if err := clients[i%3].XAdd(ctx, &redis.XAddArgs{Stream: streams[i%5], Values: []any{"n", i}}).Err(); err != nil {
+		if err := clients[i%3].XAdd(ctx,
+			&redis.XAddArgs{Stream: streams[i%5], Values: []any{"n", i}}).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -142,7 +144,8 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range consumers {
-		if reason, want := <-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
+		if reason, want :=
+			<-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
 			t.Errorf("got %s, want %s", reason, want)
 		}
 	}
@@ -159,7 +162,8 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 		for i := range got {
 			got[i] = make(chan string, 1)
 			go func() {
-				key, v, err := at.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i], first, second).Result()
+				key, v, err := at.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i],
+					first, second).Result()
 				got[i] <- fmt.Sprint(key[:min(len(key), 1)], v, err)
 			}()
 			for infoInt(t, at, "blocked_clients") != int64(i+1) {

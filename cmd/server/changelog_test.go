@@ -99,7 +99,8 @@ func TestOutputGate(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					const tries = 10 // on a busy shard, a reply may be held unnecessarily
 					for try := 1; ; try++ {
-						got := observeGated(t, nodes, node, expandKeys(c.change), expandKeys(c.look), c.waits, expandKeys(c.want))
+						got := observeGated(t, nodes, node, expandKeys(c.change), expandKeys(c.look), c.waits,
+							expandKeys(c.want))
 						if strings.HasSuffix(got, expandKeys(c.want)) {
 							return
 						}
@@ -120,7 +121,9 @@ func expandKeys(commands string) string {
 
 // observeGated makes a change on the first node while commits are blocked, sends probe to the node at, and returns the
 // reply.
-func observeGated(t *testing.T, nodes []*server.Node, at *server.Node, change, probe string, waits bool, want string) string {
+func observeGated(
+	t *testing.T, nodes []*server.Node, at *server.Node, change, probe string, waits bool, want string,
+) string {
 	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, at)
 	writer.send("FLUSHALL")
 	writer.read("", "+OK ", longTimeout)
@@ -135,9 +138,11 @@ func observeGated(t *testing.T, nodes []*server.Node, at *server.Node, change, p
 	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // this reader never commits anything
 	defer r.Close()
 	writer.send(change)
-	for end := time.Now().Add(longTimeout); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(longTimeout); nodes[0].Log().Last() == r.From() &&
+		time.Now().Before(end); time.Sleep(time.Millisecond) {
 	}
-	if got := writer.read("", "never", quietPeriod); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""), " ") {
+	if got := writer.read("", "never", quietPeriod); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""),
+		" ") {
 		t.Errorf("write was acknowledged before it was committed: %q", got)
 	}
 	if probe != "" {
@@ -167,7 +172,8 @@ func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 		go func() {
 			value := strings.Repeat("x", 1<<20)
 			for range values {
-				if _, err := fmt.Fprintf(c, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value); err != nil {
+				if _, err := fmt.Fprintf(c, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n",
+					len(value), value); err != nil {
 					return
 				}
 			}
@@ -209,7 +215,9 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	}
 	var commandCount sync.WaitGroup
 	for i := range 8 {
-		commandCount.Go(func() { writeRandom(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
+		commandCount.Go(func() {
+			writeRandom(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i))))
+		})
 	}
 	commandCount.Wait()
 	awaitSagas(t, nodes)
@@ -282,10 +290,14 @@ func awaitSagas(t *testing.T, nodes []*server.Node) {
 // writeRandom sends a wide mix of write commands for a small set of keys. Some of them are expected to fail.
 func writeRandom(ctx context.Context, c *redis.Client, r *rand.Rand) {
 	commands := []string{
-		"SET s%d %d", "INCR n%d", "APPEND s%d x%d", "SETRANGE s%d %d yy", "MSET s%d 1 s%d 2 n%d 3", "DEL s%d l%d h%d", "RENAME s%d s%d", "COPY s%d s%d",
-		"RPUSH l%d a b", "LPUSH l%d %d", "LPOP l%d", "LMOVE l%d l%d LEFT RIGHT", "BLMOVE l%d l%d LEFT LEFT 0.001", "LREM l%d 1 a", "HSET h%d f%d %d",
-		"HDEL h%d f%d", "SADD t%d %d %d", "SPOP t%d", "SMOVE t%d t%d 1", "SUNIONSTORE t%d t%d t%d", "ZADD z%d %d a", "ZUNIONSTORE z%d 2 z%d z%d",
-		"PEXPIRE s%d %d000", "PERSIST s%d", "EVAL script 2 s%d s%d", "EVAL wrong 2 s%d l%d", "SORT l%d ALPHA STORE l%d", "FLUSHDB",
+		"SET s%d %d", "INCR n%d", "APPEND s%d x%d", "SETRANGE s%d %d yy", "MSET s%d 1 s%d 2 n%d 3", "DEL s%d l%d h%d",
+		"RENAME s%d s%d", "COPY s%d s%d",
+		"RPUSH l%d a b", "LPUSH l%d %d", "LPOP l%d", "LMOVE l%d l%d LEFT RIGHT", "BLMOVE l%d l%d LEFT LEFT 0.001",
+		"LREM l%d 1 a", "HSET h%d f%d %d",
+		"HDEL h%d f%d", "SADD t%d %d %d", "SPOP t%d", "SMOVE t%d t%d 1", "SUNIONSTORE t%d t%d t%d", "ZADD z%d %d a",
+		"ZUNIONSTORE z%d 2 z%d z%d",
+		"PEXPIRE s%d %d000", "PERSIST s%d", "EVAL script 2 s%d s%d", "EVAL wrong 2 s%d l%d", "SORT l%d ALPHA STORE l%d",
+		"FLUSHDB",
 	}
 	for i := range 1500 {
 		text := commands[r.IntN(len(commands)-min(i%100, 1))]

@@ -18,7 +18,8 @@ func startStaticCluster(
 ) (nodes []*server.Node, clients []*redis.Client) {
 	t.Helper()
 	d := &topology.Topology{
-		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", ClusterName: "test",
+		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789",
+		ClusterName: "test",
 		Assignments: make([]topology.Assignment, shards),
 	}
 	for i := range d.Assignments {
@@ -30,7 +31,8 @@ func startStaticCluster(
 			t.Fatal(err)
 		}
 		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, shards, l, slog.New(slog.DiscardHandler), portable
+		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable =
+			0, shards, l, slog.New(slog.DiscardHandler), portable
 		for _, f := range change {
 			f(&cfg)
 		}
@@ -45,8 +47,10 @@ func startStaticCluster(
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 		d.Members = append(d.Members, topology.Member{
-			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, Endpoints: topology.Endpoints{ClusterModePort: g.ClusterModeAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
+			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			ClientPort: g.Addr().Port, Endpoints: topology.Endpoints{ClusterModePort: g.ClusterModeAddr().Port},
+			PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i, g := range nodes {
@@ -88,11 +92,13 @@ func TestForwarding(t *testing.T) {
 				}
 			}
 			for i := range 100 {
-				if got, err := clients[i%3].Get(ctx, fmt.Sprint("key", i)).Result(); err != nil || got != fmt.Sprint(2, "value", i) {
+				if got, err := clients[i%3].Get(ctx, fmt.Sprint("key", i)).Result(); err != nil ||
+					got != fmt.Sprint(2, "value", i) {
 					t.Fatalf("key%d: %q, %v", i, got, err)
 				}
 			}
-			if err := clients[0].LPush(ctx, "key1", "x").Err(); err == nil || err.Error() != "WRONGTYPE Operation against a key holding the wrong kind of value" {
+			if err := clients[0].LPush(ctx, "key1", "x").Err(); err == nil ||
+				err.Error() != "WRONGTYPE Operation against a key holding the wrong kind of value" {
 				t.Errorf("LPUSH on a string: %v", err)
 			}
 		})
@@ -134,7 +140,8 @@ func TestSagasAcrossNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := clients[2].Eval(ctx, `local s = 0 for _, k in ipairs(KEYS) do s = s + redis.call('GET', k) end redis.call('SET', 'sum', s) return s`, keys).Int()
+	n, err := clients[2].Eval(ctx, `local s = 0 for _, k in ipairs(KEYS) do s = s + redis.call('GET', k) end `+
+		`redis.call('SET', 'sum', s) return s`, keys).Int()
 	if err != nil || n != 20*19/2+20 {
 		t.Fatalf("EVAL: %d, %v", n, err)
 	}

@@ -36,7 +36,8 @@ func TestCommandNumbers(t *testing.T) {
 	for _, info := range g.Coordinator.Table.All() {
 		switch n := numbers[info.FullName]; {
 		case n == 0:
-			t.Errorf(`%s is new: set Number: %d in its spec, and append the line "%[2]d %[1]s" to testdata/numbers.txt`, info.FullName, next)
+			t.Errorf(`%s is new: set Number: %d in its spec, and append the line "%[2]d %[1]s" to testdata/numbers.txt`,
+				info.FullName, next)
 			next++
 		case info.Spec.Number != n:
 			t.Errorf("%s must keep number %d, but its spec has %d", info.FullName, n, info.Spec.Number)

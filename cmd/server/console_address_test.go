@@ -25,7 +25,9 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 		t.Cleanup(g.Stop)
 	}
 	for i, c := range clients {
-		eventually(t, "both nodes to join", func() bool { return len(nodes[i].Coordinator.Env.Topology.Load().Members) == 2 })
+		eventually(t, "both nodes to join", func() bool {
+			return len(nodes[i].Coordinator.Env.Topology.Load().Members) == 2
+		})
 		for _, n := range status(t, c).Nodes {
 			if want := ports[n.Name[1]-'1']; n.ConsolePort != want {
 				t.Errorf("console port of %s is %d, want %d", n.Name, n.ConsolePort, want)

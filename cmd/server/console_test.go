@@ -90,7 +90,8 @@ func TestConsoleRefusesAllWrites(t *testing.T) {
 		for len(args) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
 			args = append(args, "1")
 		}
-		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got, "the console is read-only") {
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got,
+			"the console is read-only") {
 			t.Errorf("%v: %s", args, got)
 		}
 	}
@@ -102,7 +103,8 @@ func TestConsoleAccessControl(t *testing.T) {
 	if code, _ := fetch(t, "GET", base+"/view", "", "Host", "evil.example"); code != http.StatusForbidden {
 		t.Errorf("request with a foreign Host header: got status %d, want 403", code)
 	}
-	if code, _ := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Origin", "http://evil.example", "Sec-Fetch-Site", "cross-site"); code != http.StatusForbidden {
+	if code, _ := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Origin", "http://evil.example", "Sec-Fetch-Site",
+		"cross-site"); code != http.StatusForbidden {
 		t.Errorf("cross-site command: got status %d, want 403", code)
 	}
 	_, base = startWithConsole(t, "secret")
@@ -124,14 +126,17 @@ func TestConsoleAccessControl(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &in); err != nil || in.Token == "" {
 		t.Fatalf("%v: %s", err, text)
 	}
-	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK || !strings.Contains(text, "The cluster is ready and empty") {
+	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK ||
+		!strings.Contains(text, "The cluster is ready and empty") {
 		t.Errorf("logged in: %d %s", code, text)
 	}
-	if _, text := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Authorization", "Bearer "+in.Token); !strings.Contains(text, "(integer) 0") {
+	if _, text := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Authorization",
+		"Bearer "+in.Token); !strings.Contains(text, "(integer) 0") {
 		t.Errorf("logged in: %s", text)
 	}
 	for i := 0; ; i++ {
-		if code, _ := fetch(t, "POST", base+"/login", fmt.Sprintf(`{"password":"%d"}`, i)); code == http.StatusTooManyRequests {
+		if code, _ := fetch(t, "POST", base+"/login",
+			fmt.Sprintf(`{"password":"%d"}`, i)); code == http.StatusTooManyRequests {
 			break
 		} else if i > 100 {
 			t.Fatal("login attempts are not rate limited")
@@ -180,7 +185,8 @@ func TestKeyPatterns(t *testing.T) {
 	}
 	want := `"patterns":[{"name":"queue:*","keys":1000,`
 	for end := time.Now().Add(longTimeout); ; time.Sleep(time.Millisecond) {
-		if _, text := fetch(t, "GET", base+"/key-patterns", ""); strings.Contains(text, want) && strings.Contains(text, `{"name":"user:*","keys":1000,`) {
+		if _, text := fetch(t, "GET", base+"/key-patterns", ""); strings.Contains(text, want) &&
+			strings.Contains(text, `{"name":"user:*","keys":1000,`) {
 			return
 		} else if time.Now().After(end) {
 			t.Fatalf("got %s", text)

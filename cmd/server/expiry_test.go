@@ -14,7 +14,8 @@ import (
 func TestTickUsesItsWholeBudget(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 1, 2, false)
 	c := clients[0]
-	const fill = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, 'EX', 1000) end return 'OK'"
+	const fill = "for i = ARGV[1] + 1, ARGV[1] + 1000 do redis.call('SADD', 'set', 'm' .. i) redis.call('SET', i, i, " +
+		"'EX', 1000) end return 'OK'"
 	for batch := range 20 {
 		expect(t, c, "OK", "EVAL", fill, 0, batch*1000)
 	}
@@ -44,5 +45,7 @@ func TestReplicasFreeMemoryAfterFlush(t *testing.T) {
 	}
 	eventually(t, "a copy", func() bool { return infoInt(t, clients[0], "troupe_replica_memory") > much })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "the replica to be freed", func() bool { return infoInt(t, clients[0], "troupe_replica_memory") < much/100 })
+	eventually(t, "the replica to be freed", func() bool {
+		return infoInt(t, clients[0], "troupe_replica_memory") < much/100
+	})
 }

@@ -77,8 +77,10 @@ func TestReplyLimit(t *testing.T) {
 			repeated([]any{"SORT", "{a}list", "ALPHA", "STORE", "{a}sorted"}, n, "GET", "{a}*"),
 			repeated(repeated([]any{"XREAD", "STREAMS"}, n, "{a}stream"), n, 0),
 			append(repeated([]any{"XCLAIM", "{a}stream", "group", "me", 0}, n, "1-1"), "FORCE"),
-			{"EVAL", hmget + "redis.call('INCR', KEYS[2]) return #redis.pcall('HMGET', KEYS[1], unpack(f))", 2, "{a}hash", "{a}count"},
-			{"EVAL", "redis.call('INCR', KEYS[2]) local v, t = redis.call('GET', KEYS[1]), {} for i = 1, 100 do t[i] = v end return t",
+			{"EVAL", hmget + "redis.call('INCR', KEYS[2]) return #redis.pcall('HMGET', KEYS[1], unpack(f))", 2,
+				"{a}hash", "{a}count"},
+			{"EVAL", "redis.call('INCR', KEYS[2]) local v, t = redis.call('GET', KEYS[1]), {} for i = 1, 100 do t[i] " +
+				"= v end return t",
 				2, keys[0], keys[1] + "count"},
 			repeated([]any{"COMMAND", "DOCS"}, 5000, "set"),
 			repeated([]any{"COMMAND", "INFO"}, 50000, "set"),
@@ -200,13 +202,15 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 	resultOf(t, clients[0], members...)
 	for _, c := range clients {
 		for _, args := range [][]any{
-			{"KEYS", pattern}, {"SCAN", 0, "MATCH", pattern}, {"ZSCAN", "zset", 0, "MATCH", pattern}, {"PSUBSCRIBE", pattern},
+			{"KEYS", pattern}, {"SCAN", 0, "MATCH", pattern}, {"ZSCAN", "zset", 0, "MATCH", pattern},
+			{"PSUBSCRIBE", pattern},
 			{"PUBSUB", "CHANNELS", pattern}, {"COMMAND", "LIST", "FILTERBY", "PATTERN", pattern},
 		} {
 			wantError(t, c, reply.ErrPatternTooComplex, args...)
 		}
 		for _, args := range [][]any{
-			{"SETRANGE", "pad", 3 << 30, "v"}, {"SETBIT", "pad", 24 << 30, 1}, {"BITFIELD", "pad", "SET", "u8", 24 << 30, 1},
+			{"SETRANGE", "pad", 3 << 30, "v"}, {"SETBIT", "pad", 24 << 30, 1},
+			{"BITFIELD", "pad", "SET", "u8", 24 << 30, 1},
 			{"EVAL", "return redis.call('SETBIT', KEYS[1], ARGV[1], 1)", 2, keys[0], keys[1], 24 << 30},
 		} {
 			wantError(t, c, reply.ErrOOM, args...)
@@ -240,7 +244,8 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 		for _, channel := range []string{"+switch-master", "+sdown", "-odown", "+slave-reconf-done"} {
 			wantError(t, c, reserved, "PUBLISH", channel, forged)
 			wantError(t, c, reserved, "SPUBLISH", channel, forged)
-			wantError(t, c, reserved, "EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", 1, keysOn(nodes, 0)[0], channel, forged)
+			wantError(t, c, reserved, "EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", 1, keysOn(nodes, 0)[0],
+				channel, forged)
 		}
 		expect(t, c, "0", "PUBLISH", "+15551234567", "an ordinary channel")
 	}

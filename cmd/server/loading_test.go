@@ -85,7 +85,8 @@ func TestConsoleWhileLoading(t *testing.T) {
 	slowtest.Skip(t)
 	configs := bootstrapConfigs(t, 2)
 	port := gossipPorts(t, 1)[0]
-	configs[0].Console, configs[0].Logger = server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
+	configs[0].Console, configs[0].Logger =
+		server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
 	joined := make(chan *server.Node, 2)
 	join := func(cfg server.Config) {
 		g, err := server.Join(t.Context(), cfg)

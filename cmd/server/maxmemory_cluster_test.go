@@ -42,7 +42,9 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 			expect(t, c, "a", "GET", k[1])
 		}
 		for i, c := range clients {
-			until(t, "all nodes to know that one is full", func() bool { return do(t, c, "MSET", k[0], "b", k[1], "a", k[2], "b") == oom })
+			until(t, "all nodes to know that one is full", func() bool {
+				return do(t, c, "MSET", k[0], "b", k[1], "a", k[2], "b") == oom
+			})
 			expect(t, c, "[b a b]", "MGET", k[0], k[1], k[2])
 			expect(t, c, "OK", "MSET", k[0], "b", k[2], "b")
 			w := dialRESP(t, nodes[i])
@@ -62,7 +64,9 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory", "0")
 		for _, c := range clients {
 			expect(t, c, "OK", "SET", k[1], "c")
-			until(t, "all nodes to know that it is no longer full", func() bool { return do(t, c, "MSET", k[0], "b", k[1], "c") == "OK" })
+			until(t, "all nodes to know that it is no longer full", func() bool {
+				return do(t, c, "MSET", k[0], "b", k[1], "c") == "OK"
+			})
 		}
 	})
 }

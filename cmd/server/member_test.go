@@ -60,7 +60,9 @@ func joinAll(t testing.TB, configs []server.Config) (nodes []*server.Node, clien
 			t.Errorf("node %d: %v", i+1, errs[i])
 			continue
 		}
-		clients[i] = redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+		clients[i] = redis.NewClient(&redis.Options{
+			Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
+		})
 		t.Cleanup(func() { clients[i].Close() })
 	}
 	if t.Failed() {
@@ -80,7 +82,8 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 12, slog.New(slog.DiscardHandler)
 		cfg.Cluster = &server.ClusterConfig{
-			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join, Expect: n,
+			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join,
+			Expect:     n,
 			GossipPort: ports[i], ActorPort: ports[n+i],
 		}
 		configs = append(configs, cfg)

@@ -36,7 +36,8 @@ func countedMemory(t *testing.T, c *redis.Client) int64 {
 	t.Helper()
 	fields := c.InfoMap(t.Context(), "memory")
 	var used, notCounted int64
-	if _, err := fmt.Sscan(fields.Item("Memory", "used_memory")+" "+fields.Item("Memory", "mem_not_counted_for_evict"), &used, &notCounted); err != nil {
+	if _, err := fmt.Sscan(fields.Item("Memory", "used_memory")+" "+fields.Item("Memory", "mem_not_counted_for_evict"),
+		&used, &notCounted); err != nil {
 		t.Fatal(err, fields.Err())
 	}
 	return used - notCounted
@@ -142,7 +143,8 @@ func awaitBalanced(t *testing.T, g *server.Node, nodes int) {
 	eventually(t, "the shards to be balanced and replicated", func() bool {
 		d, owned := g.Coordinator.Env.Topology.Load(), map[topology.MemberNumber]int{}
 		for _, a := range d.Assignments {
-			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
+			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 ||
+				owned[a.Primary] > len(d.Assignments)/nodes {
 				return false
 			}
 		}
@@ -263,10 +265,13 @@ func TestFullShardRefusesWrites(t *testing.T) {
 		}
 	}
 	for i, c := range clients {
-		until(t, "transactions to be refused", func() bool { return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom })
+		until(t, "transactions to be refused", func() bool {
+			return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom
+		})
 		expect(t, c, oom, "MSET", others[0], "v", "{full}new", "v")
 		expect(t, c, "0", "EXISTS", others[0], "{full}new")
-		if got := do(t, c, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "{full}new"); !strings.HasPrefix(got, oom) {
+		if got := do(t, c, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "{full}new"); !strings.HasPrefix(got,
+			oom) {
 			t.Errorf("script on node %d: got %s, want the shard-full error", i, got)
 		}
 		w := dialRESP(t, nodes[i])
@@ -281,7 +286,9 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	}
 	expect(t, clients[0], "OK", "SET", "{full}new", "v")
 	for _, c := range clients {
-		until(t, "transactions to be accepted", func() bool { return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK" })
+		until(t, "transactions to be accepted", func() bool {
+			return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK"
+		})
 		if n := infoInt(t, c, "troupe_recovered_panics"); n != 0 {
 			t.Errorf("%d panics", n)
 		}

@@ -58,14 +58,16 @@ func TestClusterWideMonitor(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := all(3), "[0 ] \"set\" \"k0\" \"v\"\n[0 ] \"set\" \"k1\" \"v\"\n[0 ] \"set\" \"k2\" \"v\""; got != want {
+	if got, want :=
+		all(3), "[0 ] \"set\" \"k0\" \"v\"\n[0 ] \"set\" \"k1\" \"v\"\n[0 ] \"set\" \"k2\" \"v\""; got != want {
 		t.Errorf("the client port shows\n%s\nwant\n%s", got, want)
 	}
 	if got, want := one(1), `[0 ] "set" "k1" "v"`; got != want {
 		t.Errorf("the cluster-mode port shows\n%s\nwant\n%s", got, want)
 	}
 	for _, key := range []string{"a", "b", "c"} {
-		if err := clients[2].Eval(ctx, "return redis.call('GET', KEYS[1])", []string{key}).Err(); err != nil && err.Error() != "redis: nil" {
+		if err := clients[2].Eval(ctx, "return redis.call('GET', KEYS[1])", []string{key}).Err(); err != nil &&
+			err.Error() != "redis: nil" {
 			t.Fatal(err)
 		}
 		want := `[0 ] "eval" "return redis.call('GET', KEYS[1])" "1" "` + key + "\"\n[0 lua] \"GET\" \"" + key + `"`

@@ -104,7 +104,9 @@ func TestBlockedInOrderWhileMoving(t *testing.T) {
 	}
 	for to := topology.MemberNumber(2); to > 0; to-- {
 		s.moveShard(s.shardOf(key), to)
-		s.eventually("all clients to block on the new primary", func() bool { return s.blockedKeys(s.shardOf(key)) == n+1 })
+		s.eventually("all clients to block on the new primary", func() bool {
+			return s.blockedKeys(s.shardOf(key)) == n+1
+		})
 	}
 	for i, got := range waits {
 		s.clients[1].RPush(t.Context(), key, i)

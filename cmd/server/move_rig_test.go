@@ -218,7 +218,8 @@ func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(rand.N(2 * pause)):
-			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Slots.Shards()), topology.MemberNumber(rand.IntN(len(s.nodes))+1))
+			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Slots.Shards()),
+				topology.MemberNumber(rand.IntN(len(s.nodes))+1))
 		}
 	}
 }

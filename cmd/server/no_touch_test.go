@@ -47,7 +47,8 @@ func TestNoTouch(t *testing.T) {
 	}
 	const script = "for _, k in ipairs(KEYS) do redis.call('GET', k) end return redis.call('GET', 'a')"
 	for _, line := range [][]any{
-		{"GET", "a"}, {"GET", "b"}, {"GET", "c"}, append([]any{"MGET"}, keys...), append([]any{"EVAL", script, len(keys)}, keys...),
+		{"GET", "a"}, {"GET", "b"}, {"GET", "c"}, append([]any{"MGET"}, keys...),
+		append([]any{"EVAL", script, len(keys)}, keys...),
 		{"SORT", "list", "BY", "nosort", "GET", "*"}, {"STRLEN", "f"},
 	} {
 		if n := used(line...); n != 0 {

@@ -63,7 +63,8 @@ func TestPipelinedListMoves(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if taken, err := clients[1].LRange(ctx, "taken", 0, -1).Result(); err != nil || len(taken) != elements || len(seen) != elements {
+	if taken, err := clients[1].LRange(ctx, "taken", 0, -1).Result(); err != nil || len(taken) != elements ||
+		len(seen) != elements {
 		t.Fatalf("%d elements were returned and %d are in the destination: %v", len(seen), len(taken), err)
 	} else {
 		for i := range taken {

@@ -19,7 +19,9 @@ import (
 func clusterModeClients(t *testing.T, nodes []*server.Node) (clients []*redis.Client) {
 	t.Helper()
 	for _, g := range nodes {
-		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+		c := redis.NewClient(&redis.Options{
+			Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
+		})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 	}
@@ -86,7 +88,8 @@ func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
 			p.MGet(ctx, all...)
 			return nil
 		})
-		if err != nil || cmds[0].(*redis.IntCmd).Val() != n || cmds[1].(*redis.Cmd).Val() != n || slices.Contains(cmds[2].(*redis.SliceCmd).Val(), nil) {
+		if err != nil || cmds[0].(*redis.IntCmd).Val() != n || cmds[1].(*redis.Cmd).Val() != n ||
+			slices.Contains(cmds[2].(*redis.SliceCmd).Val(), nil) {
 			t.Errorf("transaction on node %d returned %v, %v", i, cmds, err)
 		}
 	}

@@ -65,11 +65,14 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 		}
 		t.Cleanup(g.Stop)
 		c.nodes = append(c.nodes, g)
-		client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: clusterTimeout})
+		client := redis.NewClient(&redis.Options{
+			Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: clusterTimeout,
+		})
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, topology.Member{
-			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
+			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
@@ -515,7 +518,8 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 	}
 	for _, s := range subs {
 		for range 30 {
-			s.expect("message __keyspace@0__:k7 set", "pmessage __keyevent*:set __keyevent@0__:set k7", "message __keyspace@0__:k7 append")
+			s.expect("message __keyspace@0__:k7 set", "pmessage __keyevent*:set __keyevent@0__:set k7",
+				"message __keyspace@0__:k7 append")
 		}
 	}
 }
@@ -547,7 +551,8 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 			for k := range keys {
 				names = append(names, fmt.Sprint("k", k))
 			}
-			script := `for _, k in ipairs(KEYS) do redis.call('SET', k, 'w') end return redis.call('PUBLISH', 'ch', ARGV[1]) + redis.call('PUBLISH', 'none', '')`
+			script := `for _, k in ipairs(KEYS) do redis.call('SET', k, 'w') end return redis.call('PUBLISH', 'ch', ` +
+				`ARGV[1]) + redis.call('PUBLISH', 'none', '')`
 			if n, err := client.Eval(ctx, script, names, fmt.Sprint("lua", i)).Int(); err != nil || n != 1 {
 				t.Errorf("EVAL: %d, %v", n, err)
 			}
@@ -562,7 +567,10 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 		t.Fatalf("got %q", got)
 	}
 	p := c.dial(2)
-	c.until("the subscription to reach another node", func() bool { p.send("PUBLISH in x"); return p.readReply() == ":1" })
+	c.until("the subscription to reach another node", func() bool {
+		p.send("PUBLISH in x")
+		return p.readReply() == ":1"
+	})
 	tx.expect("message in x")
 }
 
@@ -697,7 +705,10 @@ func TestPubSubOverBrokenConnections(t *testing.T) {
 	for at := range 3 {
 		p := c.dial(at)
 		for i := range 12 {
-			c.until("the subscriptions made in the meantime", func() bool { p.send(fmt.Sprintf("PUBLISH churn%d x", i)); return p.readReply() == ":1" })
+			c.until("the subscriptions made in the meantime", func() bool {
+				p.send(fmt.Sprintf("PUBLISH churn%d x", i))
+				return p.readReply() == ":1"
+			})
 		}
 	}
 	c.clients[0].Publish(ctx, "end", "")

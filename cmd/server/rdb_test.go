@@ -182,7 +182,8 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Do(t.Context(), "SHUTDOWN").Err(); err == nil || err.Error() != "ERR Errors trying to SHUTDOWN. Check logs." {
+	if err := c.Do(t.Context(), "SHUTDOWN").Err(); err == nil ||
+		err.Error() != "ERR Errors trying to SHUTDOWN. Check logs." {
 		t.Errorf("SHUTDOWN: %v", err)
 	}
 	if got := c.Incr(t.Context(), "a").Val(); got != 2 {
@@ -370,7 +371,8 @@ func TestSavePoints(t *testing.T) {
 		err = c.Incr(t.Context(), "n").Err()
 		return err != nil
 	})
-	if !strings.HasPrefix(err.Error(), "MISCONF ") || info("rdb_last_bgsave_status") != "err" || c.Get(t.Context(), "k1").Val() != "1" {
+	if !strings.HasPrefix(err.Error(), "MISCONF ") || info("rdb_last_bgsave_status") != "err" ||
+		c.Get(t.Context(), "k1").Val() != "1" {
 		t.Error(err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {

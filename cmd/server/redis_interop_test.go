@@ -61,7 +61,9 @@ func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 	t.Helper()
 	real := target.StartRedis(t, "--enable-debug-command", "yes")
 	_, clients := startStaticCluster(t, 3, 16, false)
-	redisClient = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: clusterTimeout})
+	redisClient = redis.NewClient(&redis.Options{
+		Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: clusterTimeout,
+	})
 	t.Cleanup(func() { redisClient.Close() })
 	return clients[0], redisClient
 }
@@ -101,8 +103,10 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 				t.Errorf("seed %d, %s: the values differ: %v, %v", seed, key, digests, err)
 			}
 			want := theirs.ObjectEncoding(ctx, key).Val()
-			if a, b := theirs.ObjectEncoding(ctx, "ours").Val(), ours.ObjectEncoding(ctx, "theirs").Val(); a != want || b != want {
-				t.Errorf("seed %d, %s: want encoding %s, got %s from Troupe's payload and %s from Redis's", seed, key, want, a, b)
+			if a, b := theirs.ObjectEncoding(ctx, "ours").Val(), ours.ObjectEncoding(ctx, "theirs").Val(); a != want ||
+				b != want {
+				t.Errorf("seed %d, %s: want encoding %s, got %s from Troupe's payload and %s from Redis's",
+					seed, key, want, a, b)
 			}
 		}
 	}
@@ -124,7 +128,8 @@ func TestMigrate(t *testing.T) {
 	ours.PExpire(ctx, "string", time.Hour)
 	move := func(from, to *redis.Client, options ...any) error {
 		host, port, _ := net.SplitHostPort(to.Options().Addr)
-		return from.Do(ctx, append(append([]any{"MIGRATE", host, port, "", 0, 5000}, options...), append([]any{"KEYS"}, keys...)...)...).Err()
+		return from.Do(ctx, append(append([]any{"MIGRATE", host, port, "", 0, 5000}, options...),
+			append([]any{"KEYS"}, keys...)...)...).Err()
 	}
 	count := func(c *redis.Client, want int) {
 		t.Helper()
@@ -137,11 +142,13 @@ func TestMigrate(t *testing.T) {
 	}
 	count(ours, len(all))
 	count(theirs, len(all))
-	if err := move(ours, theirs); err == nil || !strings.Contains(err.Error(), "Target instance replied with error: BUSYKEY") {
+	if err := move(ours, theirs); err == nil ||
+		!strings.Contains(err.Error(), "Target instance replied with error: BUSYKEY") {
 		t.Error(err)
 	}
 	count(ours, len(all))
-	if err := move(ours, theirs, "AUTH", "secret", "REPLACE"); err == nil || !strings.Contains(err.Error(), "Target instance replied with error") {
+	if err := move(ours, theirs, "AUTH", "secret", "REPLACE"); err == nil ||
+		!strings.Contains(err.Error(), "Target instance replied with error") {
 		t.Error(err)
 	}
 	count(ours, len(all))

@@ -63,9 +63,12 @@ func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 	for i := range times {
 		k, v := r.IntN(300), r.IntN(1000)
 		lines := [][]any{
-			{"SET", fmt.Sprint("s", k), v}, {"SET", fmt.Sprint("e", k), v, "PX", 1 + v/10}, {"HSET", fmt.Sprint("h", k%7), v, i},
-			{"RPUSH", fmt.Sprint("l", k%7), v}, {"LPOP", fmt.Sprint("l", k%7)}, {"ZADD", fmt.Sprint("z", k%7), v, k}, {"DEL", fmt.Sprint("s", k)},
-			{"MSET", fmt.Sprint("a", k), v, fmt.Sprint("b", k), v, fmt.Sprint("c", k), v}, {"LMOVE", fmt.Sprint("l", k%7), fmt.Sprint("l", v%7), "LEFT", "RIGHT"},
+			{"SET", fmt.Sprint("s", k), v}, {"SET", fmt.Sprint("e", k), v, "PX", 1 + v/10},
+			{"HSET", fmt.Sprint("h", k%7), v, i},
+			{"RPUSH", fmt.Sprint("l", k%7), v}, {"LPOP", fmt.Sprint("l", k%7)}, {"ZADD", fmt.Sprint("z", k%7), v, k},
+			{"DEL", fmt.Sprint("s", k)},
+			{"MSET", fmt.Sprint("a", k), v, fmt.Sprint("b", k), v, fmt.Sprint("c", k), v},
+			{"LMOVE", fmt.Sprint("l", k%7), fmt.Sprint("l", v%7), "LEFT", "RIGHT"},
 			{"XADD", fmt.Sprint("x", k%7), "*", "f", v}, {"RENAME", fmt.Sprint("a", k), fmt.Sprint("b", v%300)},
 		}
 		_ = c.Do(ctx, lines[r.IntN(len(lines))]...).Err() // errors for missing keys are expected
@@ -113,10 +116,13 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
 	next := placement.Replicas(d.Members, d.Self, 1)[0]
-	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Node) bool { return g.Coordinator.Env.Topology.Load().Self == next })].Coordinator.Env.Memory
+	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Node) bool {
+		return g.Coordinator.Env.Topology.Load().Self == next
+	})].Coordinator.Env.Memory
 	key := func(of topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
-			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == of {
+			if k := fmt.Sprint("{", tag, "}",
+				i); d.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == of {
 				return k
 			}
 		}

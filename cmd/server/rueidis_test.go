@@ -22,8 +22,11 @@ func TestRueidis(t *testing.T) {
 			for _, port := range []struct {
 				addr string
 				mode rueidis.ClientMode
-			}{{g.Addr().String(), rueidis.ClientModeStandalone}, {g.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
-				t.Run(fmt.Sprintf("%d nodes, %s", count, port.mode), func(t *testing.T) { useRueidis(t, port.addr, port.mode) })
+			}{{g.Addr().String(), rueidis.ClientModeStandalone},
+				{g.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
+				t.Run(fmt.Sprintf("%d nodes, %s", count, port.mode), func(t *testing.T) {
+					useRueidis(t, port.addr, port.mode)
+				})
 			}
 		}
 	}
@@ -43,7 +46,8 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("a", "1").KeyValue("b", "2").Build()).Error(); err != nil {
 			t.Error(err)
 		}
-		if got, err := c.Do(ctx, c.B().Mget().Key("a", "b").Build()).AsStrSlice(); err != nil || fmt.Sprint(got) != "[1 2]" {
+		if got, err := c.Do(ctx, c.B().Mget().Key("a", "b").Build()).AsStrSlice(); err != nil ||
+			fmt.Sprint(got) != "[1 2]" {
 			t.Errorf("%q, %v", got, err)
 		}
 	}

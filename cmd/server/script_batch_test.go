@@ -17,7 +17,8 @@ import (
 // counterScripts increment both of their keys and return the first. Only the first script can run in a batch.
 var counterScripts = []string{
 	"redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])",
-	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return redis.call('INCR', KEYS[1])",
+	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return " +
+		"redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.call('PUBLISH', 'news', 'x') return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) for i = 1, 300000 do end return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.pcall('SPOP', KEYS[2]) return redis.call('INCR', KEYS[1])",
@@ -78,7 +79,8 @@ func TestScriptsShareASaga(t *testing.T) {
 	slowtest.Skip(t)
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
-	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2], string(saga.ErrDown)); got != string(saga.ErrDown) {
+	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2],
+		string(saga.ErrDown)); got != string(saga.ErrDown) {
 		t.Error(got)
 	}
 	expect(t, clients[0], "1", "GET", k[1])
@@ -102,7 +104,8 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 	const workers, depth, rounds = 50, 16, 10
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
-	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1, k[1], workers*depth*rounds)
+	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1,
+		k[1], workers*depth*rounds)
 	var all sync.WaitGroup
 	for range workers {
 		w := dialRESP(t, nodes[0])

@@ -21,7 +21,8 @@ func TestRestartedScriptNotifiesOnce(t *testing.T) {
 		w := dialRESP3(t, nodes[0])
 		w.do("PSUBSCRIBE __keyevent@0__:*", "psubscribe __keyevent@0__:* :1")
 		for i := range 40 {
-			do(t, clients[0], "EVAL", "redis.call('SET',ARGV[1],1) redis.call('SET',ARGV[2],1) return 1", 0, fmt.Sprint("user:", i), fmt.Sprint("seen:", i))
+			do(t, clients[0], "EVAL", "redis.call('SET',ARGV[1],1) redis.call('SET',ARGV[2],1) return 1", 0,
+				fmt.Sprint("user:", i), fmt.Sprint("seen:", i))
 		}
 		do(t, clients[0], "SET", "last", 1)
 		got := map[string]int{}
@@ -73,12 +74,16 @@ func TestBusyIsClusterWide(t *testing.T) {
 			waiting.send("GET k")
 		}
 		for _, c := range clients {
-			until(t, "the node to reply BUSY", func() bool { return strings.HasPrefix(do(t, c, "GET", "other"), "BUSY ") })
+			until(t, "the node to reply BUSY", func() bool {
+				return strings.HasPrefix(do(t, c, "GET", "other"), "BUSY ")
+			})
 		}
 		expect(t, clients[0], "OK", "SCRIPT", "KILL")
 		looping.readReply()
 		for _, c := range clients {
-			until(t, "the node to stop replying BUSY", func() bool { return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ") })
+			until(t, "the node to stop replying BUSY", func() bool {
+				return !strings.HasPrefix(do(t, c, "GET", "k"), "BUSY ")
+			})
 		}
 	})
 }

@@ -91,11 +91,14 @@ func TestClusterWideSettings(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		c := useSharedCatalog(t, nodes)
 		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
-		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1, "client-output-buffer-limit", "pubsub 1mb 1k 5")
+		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1,
+			"client-output-buffer-limit", "pubsub 1mb 1k 5")
 		for i := range nodes { // the settings are in effect everywhere once the reply arrives
 			if get(i, "timeout") != "77" || get(i, "hash-max-listpack-entries") != "1" ||
-				get(i, "client-output-buffer-limit") != "normal 0 0 0 slave 268435456 67108864 60 pubsub 1048576 1000 5" {
-				t.Errorf("node %d has timeout %s, limits %s", i+1, get(i, "timeout"), get(i, "client-output-buffer-limit"))
+				get(i, "client-output-buffer-limit") != "normal 0 0 0 slave 268435456 67108864 60 pubsub "+
+					"1048576 1000 5" {
+				t.Errorf("node %d has timeout %s, limits %s",
+					i+1, get(i, "timeout"), get(i, "client-output-buffer-limit"))
 			}
 		}
 		for i := range 20 { // the shards apply the setting
@@ -106,12 +109,14 @@ func TestClusterWideSettings(t *testing.T) {
 		before := c.storedSettings()
 		// Node-local settings are not propagated.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "loglevel", "debug")
-		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
+		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" ||
+			!slices.Equal(before, c.storedSettings()) {
 			t.Errorf("loglevel was propagated to other nodes or the catalog: %q", c.storedSettings())
 		}
 		// CONFIG SET is all-or-nothing, whether the invalid setting is local or cluster-wide.
 		for _, wrong := range [][]any{
-			{"loglevel", "notice", "timeout", "x"}, {"timeout", 5, "loglevel", "x"}, {"timeout", 5, "loglevel", "notice", "port", 1},
+			{"loglevel", "notice", "timeout", "x"}, {"timeout", 5, "loglevel", "x"},
+			{"timeout", 5, "loglevel", "notice", "port", 1},
 			{"timeout", 5, "nothing", 1}, {"timeout", 5, "loglevel"},
 		} {
 			if got := do(t, clients[1], append([]any{"CONFIG", "SET"}, wrong...)...); !strings.HasPrefix(got, "ERR ") {
@@ -119,7 +124,8 @@ func TestClusterWideSettings(t *testing.T) {
 			}
 		}
 		c.failWith(context.DeadlineExceeded)
-		if got := do(t, clients[1], "CONFIG", "SET", "timeout", 5, "loglevel", "notice"); !strings.HasPrefix(got, "TRYAGAIN ") {
+		if got := do(t, clients[1], "CONFIG", "SET", "timeout", 5, "loglevel", "notice"); !strings.HasPrefix(got,
+			"TRYAGAIN ") {
 			t.Errorf("with an unavailable catalog: got %s, want TRYAGAIN", got)
 		}
 		c.failWith(nil)
@@ -131,7 +137,9 @@ func TestClusterWideSettings(t *testing.T) {
 			t.Error("CONFIG SET with both local and cluster-wide settings was not applied correctly")
 		}
 		expect(t, clients[0], "OK", "CONFIG", "SET", "requirepass", "secret")
-		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
+		late := redis.NewClient(&redis.Options{
+			Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout,
+		})
 		defer late.Close()
 		if got := do(t, late, "GET", "k"); !strings.HasPrefix(got, "NOAUTH") {
 			t.Errorf("without the cluster's password: got %s, want NOAUTH", got)
@@ -167,7 +175,8 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		useSharedCatalog(t, nodes)
 		ctx := t.Context()
-		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim", ReadTimeout: clusterTimeout})
+		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1,
+			ClientName: "victim", ReadTimeout: clusterTimeout})
 		defer victim.Close()
 		expect(t, victim, "PONG", "PING")
 		id := clientIDByName(t, clients[0], "victim")
@@ -179,7 +188,8 @@ func TestClusterWideCommandsInTransactions(t *testing.T) {
 			{"INFO", "cluster_totals"}, {"SET", "key2", "w"},
 		}
 		want := []string{"OK", "1", "0", "v", sha(body), "[1 0]", "[v <nil> <nil>]", "OK",
-			"ERR CONFIG SET failed (possibly related to argument 'timeout') - argument couldn't be parsed into an integer", "",
+			"ERR CONFIG SET failed (possibly related to argument 'timeout') - argument couldn't be parsed into an " +
+				"integer", "",
 			"cluster_nodes_counted:3", "OK"}
 		replies, _ := clients[0].TxPipelined(ctx, func(p redis.Pipeliner) error {
 			for _, w := range args {
@@ -232,7 +242,9 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 		nodes[0].ApplyTopology(&d)
 	}
 	follow(func(d *topology.Topology) { // a member that is marked up, but has no listener
-		d.Members = append(d.Members, topology.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1})
+		d.Members = append(d.Members, topology.Member{
+			Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1,
+		})
 	})
 	const body = "return 1"
 	elsewhere := clientIDByName(t, clients[1], "") // any client of another node
@@ -241,7 +253,8 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	expect(t, clients[0], noScript, "EVALSHA", sha("no"), 0)
 	for _, args := range [][]any{
 		{"SCRIPT", "EXISTS", sha(body), sha("no")},
-		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"CLIENT", "KILL", "1.2.3.4:5"}, {"CLIENT", "KILL", "ID", 1<<10 | 4},
+		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"CLIENT", "KILL", "1.2.3.4:5"},
+		{"CLIENT", "KILL", "ID", 1<<10 | 4},
 		{"CLIENT", "UNBLOCK", 1<<10 | 4}, {"SCRIPT", "FLUSH"}, {"SCRIPT", "KILL"}, {"CONFIG", "RESETSTAT"},
 	} {
 		if got := do(t, clients[0], args...); !strings.HasPrefix(got, "CLUSTERDOWN no answer from mute") {
@@ -249,19 +262,24 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 		}
 	}
 	expect(t, clients[0], "0", "CLIENT", "UNBLOCK", elsewhere)
-	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got, "cluster_nodes_counted:3\r\ncluster_nodes_unresponsive:1\r\n") {
+	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got,
+		"cluster_nodes_counted:3\r\ncluster_nodes_unresponsive:1\r\n") {
 		t.Error(got)
 	}
 	follow(func(d *topology.Topology) {
 		d.Members[2].State, d.Members[3].State = topology.Down, topology.Down
 	})
-	for _, args := range [][]any{{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"}} {
+	for _, args := range [][]any{
+		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"},
+	} {
 		if got := do(t, clients[0], args...); strings.HasPrefix(got, "CLUSTERDOWN") {
 			t.Errorf("%v: %s", args, got)
 		}
 	}
 	got := do(t, clients[0], "INFO", "everything")
-	for _, want := range []string{"cluster_nodes_counted:2", "cluster_nodes_down:2", "cluster_shards_down:5", "troupe_shards_down:5"} {
+	for _, want := range []string{
+		"cluster_nodes_counted:2", "cluster_nodes_down:2", "cluster_shards_down:5", "troupe_shards_down:5",
+	} {
 		if !strings.Contains(got, want+"\r\n") {
 			t.Errorf("INFO lacks %s: %s", want, got)
 		}

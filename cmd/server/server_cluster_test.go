@@ -160,7 +160,9 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 	}
 	spared, slow := make(chan error), make(chan error)
 	go func() { spared <- clients[1].Eval(context.Background(), endless, nil).Err() }()
-	until(t, "runs", func() bool { return nodes[1].Coordinator.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1 })
+	until(t, "runs", func() bool {
+		return nodes[1].Coordinator.Env.ScriptTracker.KillSlow(saga.EvalScript).Running == 1
+	})
 	expect(t, clients[2], "OK", "CONFIG", "SET", "busy-reply-threshold", 1)
 	go func() { slow <- clients[2].Eval(context.Background(), endless, nil).Err() }()
 	until(t, "slow", nodes[2].Coordinator.Env.ScriptTracker.Busy)
@@ -209,7 +211,8 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 		var others []*redis.Client
 		for i, g := range nodes {
 			c := redis.NewClient(&redis.Options{
-				Addr: g.Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: fmt.Sprint("client", i), ReadTimeout: -1,
+				Addr: g.Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: fmt.Sprint("client", i),
+				ReadTimeout: -1,
 			})
 			t.Cleanup(func() { c.Close() })
 			others = append(others, c)
@@ -226,13 +229,18 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 			ids = append(ids, id)
 		}
 		lines := splitLines(do(t, clients[1], "CLIENT", "LIST", "ID", ids[2], ids[0], ids[2], 5))
-		if len(lines) != 3 || !strings.HasPrefix(lines[0], "id="+ids[2]+" ") || !strings.HasPrefix(lines[1], "id="+ids[0]+" ") {
+		if len(lines) != 3 || !strings.HasPrefix(lines[0], "id="+ids[2]+" ") ||
+			!strings.HasPrefix(lines[1], "id="+ids[0]+" ") {
 			t.Errorf("CLIENT LIST ID: %q", lines)
 		}
 		for at := range others {
-			for _, how := range []struct{ word, want string }{{"TIMEOUT", "<nil>"}, {"ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK"}} {
+			for _, how := range []struct{ word, want string }{
+				{"TIMEOUT", "<nil>"}, {"ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK"},
+			} {
 				got := doAsync(t, others[at], "BLPOP", "nothing", 0)
-				until(t, "unblocked", func() bool { return do(t, clients[1], "CLIENT", "UNBLOCK", ids[at], how.word) == "1" })
+				until(t, "unblocked", func() bool {
+					return do(t, clients[1], "CLIENT", "UNBLOCK", ids[at], how.word) == "1"
+				})
 				if v := <-got; v != how.want {
 					t.Errorf("unblocked by %s: %s", how.word, v)
 				}
@@ -249,7 +257,8 @@ func TestClientCommandsAreClusterWide(t *testing.T) {
 			t.Error("the killed client is still connected")
 		}
 		for _, g := range nodes {
-			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(t.Context(), "news")
+			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(
+				t.Context(), "news")
 			if _, err := sub.Receive(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -284,8 +293,11 @@ func TestClusterWideInfo(t *testing.T) {
 				return got["cluster_total_connections_received"] == "3"
 			})
 			for name, want := range map[string]string{
-				"cluster_nodes": "3", "cluster_nodes_counted": "3", "cluster_nodes_unresponsive": "0", "cluster_nodes_down": "0",
-				"cluster_keys": "90", "cluster_expires": "0", "cluster_connected_clients": "3", "cluster_shards": "16", "cluster_shards_down": "0",
+				"cluster_nodes": "3", "cluster_nodes_counted": "3", "cluster_nodes_unresponsive": "0",
+				"cluster_nodes_down": "0",
+				"cluster_keys":       "90", "cluster_expires": "0", "cluster_connected_clients": "3",
+				"cluster_shards":      "16",
+				"cluster_shards_down": "0",
 			} {
 				if got[name] != want {
 					t.Errorf("%v: %s is %q, want %s", args, name, got[name], want)
@@ -301,8 +313,10 @@ func TestClusterWideInfo(t *testing.T) {
 				t.Errorf("db0: %s", got)
 			}
 			got := section(c, "INFO")
-			if _, there := got["cluster_keys"]; there || got["connected_clients"] != "1" || got["tcp_port"] != fmt.Sprint(nodes[i].Addr().Port) {
-				t.Errorf("INFO by default: clients %s, port %s, totals %v", got["connected_clients"], got["tcp_port"], there)
+			if _, there := got["cluster_keys"]; there || got["connected_clients"] != "1" ||
+				got["tcp_port"] != fmt.Sprint(nodes[i].Addr().Port) {
+				t.Errorf("INFO by default: clients %s, port %s, totals %v",
+					got["connected_clients"], got["tcp_port"], there)
 			}
 		}
 		expect(t, clients[1], "OK", "CONFIG", "RESETSTAT")

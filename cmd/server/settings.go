@@ -37,7 +37,9 @@ func (n *Node) applySettings(cfg *Config) error {
 	}
 	n.Server.Config, n.certs = store, source
 	if store.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
-		n.Server.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return auth.ClientTLSConfig(store.Value) })
+		n.Server.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) {
+			return auth.ClientTLSConfig(store.Value)
+		})
 	}
 	return cfg.Users.Apply(n.Server)
 }

@@ -50,7 +50,8 @@ func TestShutdownHandsOff(t *testing.T) {
 	}
 	eventually(t, "the node to be up again", func() bool { return memberState(t, clients[0], "n2") == "up" })
 	release()
-	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err == nil || err.Error() != "ERR No shutdown in progress." {
+	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err == nil ||
+		err.Error() != "ERR No shutdown in progress." {
 		t.Errorf("SHUTDOWN ABORT without a shutdown returned %v", err)
 	}
 

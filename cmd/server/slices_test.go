@@ -22,7 +22,8 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 		add, size  string
 		stores     [][]any
 	}{
-		{1, 200_000, "ZADD", "ZCARD", [][]any{{"ZUNIONSTORE", "to", 2, "a", "b"}, {"ZRANGESTORE", "range", "to", 0, -1}}},
+		{1, 200_000, "ZADD", "ZCARD",
+			[][]any{{"ZUNIONSTORE", "to", 2, "a", "b"}, {"ZRANGESTORE", "range", "to", 0, -1}}},
 		{3, 1_000_000, "SADD", "SCARD", [][]any{{"SUNIONSTORE", "to", "a", "b"}}},
 	} {
 		_, clients := startStaticCluster(t, c.nodes, 4, false)
@@ -32,7 +33,9 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 		fillCollection(t, clients[0], c.add, "a", 0, c.all/2)
 		fillCollection(t, clients[0], c.add, "b", c.all/2, c.all/2)
 		for _, store := range c.stores {
-			t.Run(store[0].(string), func(t *testing.T) { runAlongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
+			t.Run(store[0].(string), func(t *testing.T) {
+				runAlongside(t, clients, store, []any{c.size, store[1]}, int64(c.all))
+			})
 		}
 	}
 }
@@ -138,7 +141,8 @@ func TestCopyInSlices(t *testing.T) {
 		for _, kind := range []string{"SADD", "ZADD", "HSET", "RPUSH", "XADD"} {
 			look := func(key string) string {
 				args := map[string][]any{
-					"SADD": {"SORT", key, "ALPHA"}, "ZADD": {"ZRANGE", key, 0, -1, "WITHSCORES"}, "HSET": {"HGETALL", key},
+					"SADD": {"SORT", key, "ALPHA"}, "ZADD": {"ZRANGE", key, 0, -1, "WITHSCORES"},
+					"HSET":  {"HGETALL", key},
 					"RPUSH": {"LRANGE", key, 0, -1}, "XADD": {"XINFO", "STREAM", key, "FULL", "COUNT", 0},
 				}[kind]
 				return fmt.Sprint(do("OBJECT", "ENCODING", key), do("PEXPIRETIME", key), do(args...))

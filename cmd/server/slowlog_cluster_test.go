@@ -18,7 +18,8 @@ func TestClusterWideSlowlog(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range clients { // there is no catalog to propagate the settings
-		if err := c.Do(ctx, "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than", 900000).Err(); err != nil {
+		if err := c.Do(ctx, "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than",
+			900000).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}

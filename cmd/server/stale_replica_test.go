@@ -134,7 +134,8 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 		return strings.Contains(metrics, "\ntroupe_unacknowledged_data_losses "+count)
 	}
 	eventually(t, "the loss in metrics and the log", func() bool {
-		return reported("1") && c.logs[i].contains("kind="+kind) && c.logs[i].contains("acknowledge-loss 1 --host 127.0.0.1 --port")
+		return reported("1") && c.logs[i].contains("kind="+kind) &&
+			c.logs[i].contains("acknowledge-loss 1 --host 127.0.0.1 --port")
 	})
 	f := c.finding(i, "data_lost")
 	if f == nil || f.Action != "TROUPE ACKNOWLEDGE-LOSS 1" {

@@ -103,7 +103,8 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-set-aside-", i)) }
 	for i := range 4 {
 		identity, at := filepath.Join(aside(i), "identity"), time.Unix(int64(1+i), 0)
-		if err := errors.Join(os.Mkdir(aside(i), 0o700), os.WriteFile(identity, nil, 0o600), os.Chtimes(identity, at, at)); err != nil {
+		if err := errors.Join(os.Mkdir(aside(i), 0o700), os.WriteFile(identity, nil, 0o600),
+			os.Chtimes(identity, at, at)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -113,7 +114,8 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 		return err != nil
 	})
 	nodes[0].Stop()
-	if left, _ := filepath.Glob(filepath.Join(dir, "data-set-aside-*")); !slices.Equal(left, []string{aside(2), aside(3)}) {
+	if left, _ := filepath.Glob(filepath.Join(dir, "data-set-aside-*")); !slices.Equal(left,
+		[]string{aside(2), aside(3)}) {
 		t.Errorf("remaining directories: %v", left)
 	}
 }

@@ -105,7 +105,9 @@ func TestTrackingModes(t *testing.T) {
 		}
 		w.do("GET x:1", "3")
 		wide.do("QUIT", "+OK")
-		until(t, "the redirect target to disconnect", func() bool { return do(t, other, "CLIENT", "LIST", "ID", id) == "" })
+		until(t, "the redirect target to disconnect", func() bool {
+			return do(t, other, "CLIENT", "LIST", "ID", id) == ""
+		})
 		expect(t, other, "OK", "SET", "x:1", 1)
 		w.expect("tracking-redir-broken :" + id)
 	})
@@ -306,6 +308,7 @@ func TestInvalidationOrder(t *testing.T) {
 		}
 	}
 	if inOrder < rounds/2 || together < rounds/2 { // best effort: a busy shard or a stalled machine can break the order
-		t.Errorf("of %d rounds, %d invalidations arrived before the next reply and %d in a single message", rounds, inOrder, together)
+		t.Errorf("of %d rounds, %d invalidations arrived before the next reply and %d in a single message",
+			rounds, inOrder, together)
 	}
 }

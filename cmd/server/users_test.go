@@ -105,7 +105,8 @@ func TestClusterWideUsers(t *testing.T) {
 	checkScriptACLs(t, nodes)
 
 	admin.expect("ACL SAVE", "OK")
-	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on #") || strings.Contains(string(text), "user old") {
+	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on #") ||
+		strings.Contains(string(text), "user old") {
 		t.Errorf("another node's file after ACL SAVE:\n%s", text)
 	}
 	listens, waits := dialAs(t, nodes[1], "app", "p"), dialAs(t, nodes[1], "app", "p")
@@ -132,7 +133,8 @@ func checkConcurrentACLChanges(t *testing.T, nodes []*server.Node) {
 		})
 	}
 	all.Wait()
-	if got := dialAs(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got, "~key") != 5*len(nodes) {
+	if got := dialAs(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got,
+		"~key") != 5*len(nodes) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -143,7 +145,8 @@ func checkScriptACLs(t *testing.T, nodes []*server.Node) {
 	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL LOG RESET", "OK")
 	const steal = `EVAL "redis.call('incr', KEYS[1]) return redis.call('get', '{' .. KEYS[1] .. '}')"`
-	admin.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('steal', function(k) return redis.call('get', '{' .. k[1] .. '}') end)"`, "l")
+	admin.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('steal', function(k) return redis.call('get', `+
+		`'{' .. k[1] .. '}') end)"`, "l")
 	var all sync.WaitGroup
 	for i := range 12 {
 		c := dialAs(t, nodes[i%2], "app", "p")
@@ -206,7 +209,8 @@ func TestUsersSurviveRestart(t *testing.T) {
 func TestACLFile(t *testing.T) {
 	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Users.File = "secret", aclFile(t, "user a on\nuser b hunter2\nuser a off")
-	if _, err := server.Start(cfg); err == nil || !strings.HasSuffix(err.Error(), "users.acl:2: Syntax error. WARNING: Duplicate user 'a' found on line 3.") {
+	if _, err := server.Start(cfg); err == nil ||
+		!strings.HasSuffix(err.Error(), "users.acl:2: Syntax error. WARNING: Duplicate user 'a' found on line 3.") {
 		t.Errorf("got %v", err)
 	}
 	cfg.Users.File = aclFile(t, "# a comment\nuser a on %R~* %W~* ~x (+get ~y)\r\n")
@@ -264,14 +268,17 @@ func TestConsoleUsers(t *testing.T) {
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
 	var in struct{ Token string }
-	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text), &in) != nil {
+	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text),
+		&in) != nil {
 		t.Fatal(text)
 	}
 	ask := func(path, line string) (int, string) {
 		method := map[bool]string{true: "GET", false: "POST"}[line == ""]
 		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+in.Token)
 	}
-	for _, c := range [][2]string{{"/view"}, {"/key-patterns"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"}} {
+	for _, c := range [][2]string{
+		{"/view"}, {"/key-patterns"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"},
+	} {
 		for text, end := "", time.Now().Add(longTimeout); !strings.Contains(text, "shop:"); {
 			for i := range 200 {
 				admin.expect([]string{"SET bank:1 x", "SET shop:1 x"}[i%2], "OK")
@@ -312,7 +319,8 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 	admin.expect("EVAL return(ARGV[1]) 1 shop:1 bank:1", "bank:1")
 	admin.expect("SORT shop:1 BY bank:* STORE shop:2", "0")
 	var in struct{ Token string }
-	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text), &in) != nil {
+	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text),
+		&in) != nil {
 		t.Fatal(text)
 	}
 	for _, line := range []string{
@@ -321,7 +329,8 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE STATS 1 0 PATTERNS", "HOTKEYS GET", "CLIENT LIST",
 	} {
 		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
-		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text, "bank") {
+		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text,
+			"bank") {
 			t.Errorf("%s: %s", line, text)
 		}
 	}

@@ -41,12 +41,16 @@ const noEnvAnnotation = "no-variable"
 
 // addUserFlags adds the ACL and authentication flags.
 func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
-	f.StringVar(&cfg.Users.File, "aclfile", "", "ACL `file`, also used by ACL LOAD and ACL SAVE\na node that joins a cluster with existing users adopts those instead")
-	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "user name and ACL `rules`, instead of --aclfile\nfor example 'app on >password ~app:* +@all'. Repeat for each user. This flag has no environment variable")
+	f.StringVar(&cfg.Users.File, "aclfile", "", "ACL `file`, also used by ACL LOAD and ACL SAVE\n"+
+		"a node that joins a cluster with existing users adopts those instead")
+	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "user name and ACL `rules`, instead of --aclfile\n"+
+		"for example 'app on >password ~app:* +@all'. Repeat for each user. This flag has no environment variable")
 	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
 	setSection(f, "Users", "aclfile", "user")
 	addSettings(f, cfg, "Users",
-		"acl-pubsub-default", "default channel `permission` of new users: allchannels or resetchannels (default: resetchannels)",
+		"acl-pubsub-default",
+		"default channel `permission` of new users: allchannels or resetchannels (default: resetchannels)",
 		"acllog-max-len", "maximum `number` of ACL LOG entries per node (default: 128)",
-		"auth-max-failures", "maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (default: 30)")
+		"auth-max-failures",
+		"maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (default: 30)")
 }

@@ -25,9 +25,12 @@ const backupRetryDelay = 30 * time.Second
 func backupCommand() *cobra.Command {
 	node, b := &nodeClient{}, backupRun{}
 	cmd := &cobra.Command{
-		Use:     "backup DIR",
-		Short:   "Take a point-in-time backup of the whole cluster",
-		Long:    "Adds a backup to the local directory DIR while the cluster stays online. The backup is a single RDB file, readable by redis-server, with the keys and functions of all nodes at one point in time. DIR/index.json lists the backups. Users and settings are not included.\n\nDuring the backup, the node that you connect to needs free disk space for twice the size of the data.",
+		Use:   "backup DIR",
+		Short: "Take a point-in-time backup of the whole cluster",
+		Long: "Adds a backup to the local directory DIR while the cluster stays online. The backup is a single " +
+			"RDB file, readable by redis-server, with the keys and functions of all nodes at one point in time. " +
+			"DIR/index.json lists the backups. Users and settings are not included.\n\n" +
+			"During the backup, the node that you connect to needs free disk space for twice the size of the data.",
 		Example: "  troupe backup /backups\n  troupe backup /backups --every 1h --keep 24",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -46,7 +49,8 @@ func backupCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&b.every, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
-	cmd.Flags().IntVar(&b.keep, "keep", 0, "keep only this `number` of the newest backups in DIR; by default all are kept")
+	cmd.Flags().IntVar(&b.keep, "keep", 0,
+		"keep only this `number` of the newest backups in DIR; by default all are kept")
 	node.addFlags(cmd.Flags())
 	return cmd
 }
@@ -98,16 +102,19 @@ func (b *backupRun) backUpOnce() error {
 		return err
 	}
 	file, size, err := conn.Snapshot(replyTimeout, func() {
-		b.progress(fmt.Sprintf("Taking a snapshot of %s (%s elapsed).", formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
+		b.progress(fmt.Sprintf("Taking a snapshot of %s (%s elapsed).",
+			formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
 	})
 	if err != nil {
-		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are available and none is moving", err))
+		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w; retry when `troupe cluster status` shows that all shards are "+
+			"available and none is moving", err))
 	}
 	e, err := b.store.Add(st.Name, b.began, io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
 	if err != nil {
 		return cmp.Or(b.ctx.Err(), fmt.Errorf("no backup was added to %s: %w", b.dir, err))
 	}
-	b.printf("Saved %s to %s in %s.", formatKeys(e.Keys), filepath.Join(b.dir, e.File), formatDuration(time.Since(b.began)))
+	b.printf("Saved %s to %s in %s.",
+		formatKeys(e.Keys), filepath.Join(b.dir, e.File), formatDuration(time.Since(b.began)))
 	if b.keep > 0 {
 		return b.store.Prune(b.keep)
 	}
@@ -141,9 +148,10 @@ func (d *downloadProgress) Write(b []byte) (int, error) {
 func restoreCommand() *cobra.Command {
 	node := &nodeClient{}
 	cmd := &cobra.Command{
-		Use:     "restore DIR",
-		Short:   "Restore a backup into an empty cluster",
-		Long:    "Restores the newest backup in the directory DIR into a cluster of any size. To restore an earlier backup, pass its file instead. The cluster must be empty, and the file must match its recorded checksum.",
+		Use:   "restore DIR",
+		Short: "Restore a backup into an empty cluster",
+		Long: "Restores the newest backup in the directory DIR into a cluster of any size. To restore an earlier " +
+			"backup, pass its file instead. The cluster must be empty, and the file must match its recorded checksum.",
 		Example: "  troupe restore /backups",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -167,7 +175,8 @@ func restore(m *importRun, path string) error {
 	}
 	all, err := backup.List(dir)
 	if all = slices.DeleteFunc(all, func(e backup.Entry) bool { return name != "" && e.File != name }); len(all) == 0 {
-		return cmp.Or(err, fmt.Errorf("%s is not a backup created by `troupe backup`; use `troupe import FILE` to load any other RDB file", path))
+		return cmp.Or(err, fmt.Errorf("%s is not a backup created by `troupe backup`; use `troupe import FILE` to "+
+			"load any other RDB file", path))
 	}
 	e := all[len(all)-1]
 	m.printf("The backup taken at %s contains %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
@@ -179,7 +188,8 @@ func restore(m *importRun, path string) error {
 		if has, err := hasKeys(m.node); err != nil || !has {
 			return err
 		}
-		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace its keys, run `troupe import %s`", suggest.Quote(path))
+		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace its keys, run `troupe "+
+			"import %s`", suggest.Quote(path))
 	})
 }
 

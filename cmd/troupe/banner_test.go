@@ -13,7 +13,8 @@ func TestBanner(t *testing.T) {
 	var out buffer
 	ended := make(chan error, 1)
 	go func() {
-		ended <- runCommandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port", ports[1])
+		ended <- runCommandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port",
+			ports[1])
 	}()
 	out.await(t, "Troupe is listening on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
 	out.await(t, "redis-cli -h 127.0.0.1 -p "+ports[0]+"\n")

@@ -68,7 +68,8 @@ func benchCommand() *cobra.Command {
 	f.SortFlags = false
 	f.StringVar(&host, "host", host, "`address` of the server under test")
 	f.IntVar(&port, "port", port, "its `port`")
-	f.StringSliceVar(&addrs, "addrs", nil, "comma-separated host:port `addresses`, instead of --host and --port\nclients are spread evenly across them")
+	f.StringSliceVar(&addrs, "addrs", nil,
+		"comma-separated host:port `addresses`, instead of --host and --port\nclients are spread evenly across them")
 	serverFlags(f, &cfg)
 	peerFlags(f, &cfg)
 	loadFlags(f, &cfg)
@@ -108,7 +109,8 @@ func configureLaunch(cfg *load.Config) error {
 	}
 	cfg.Launch = target.Launch{
 		Program: program,
-		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}", "--peer-port={peer-port}",
+		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}",
+			"--peer-port={peer-port}",
 			"--cluster-mode-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
 	}
 	return nil
@@ -149,11 +151,14 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringVar(&cfg.Username, "user", cfg.Username, "user `name` to authenticate as")
 	f.StringVar(&cfg.Password, "pass", cfg.Password, "`password` to authenticate with")
 	addAskPass(f)
-	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes, "start a temporary cluster of `n` Troupe nodes and benchmark that")
-	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID, "process `id` of the server; by default it is taken from INFO")
+	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes,
+		"start a temporary cluster of `n` Troupe nodes and benchmark that")
+	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
+		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
+	setSection(f, "Target", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush",
+		"keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -166,22 +171,30 @@ func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads, fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), or any of %s", strings.Join(load.Workloads(), ", ")))
+	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads,
+		fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), or any of %s",
+			strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
-		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key number; can be repeated", workload.KeyPlaceholder))
+		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+
+			"number; can be repeated", workload.KeyPlaceholder))
 	f.IntSliceVar(&cfg.Pipelines, "pipelines", cfg.Pipelines, "pipeline depths: requests sent before replies are read")
 	f.IntVar(&cfg.Clients, "clients", cfg.Clients, "connections")
 	f.IntVar(&cfg.Keys, "keys", cfg.Keys, "number of distinct keys, fields or members")
-	f.IntVar(&cfg.Collections, "collections", cfg.Collections, "number of lists, hashes and sets that the elements are spread across")
+	f.IntVar(&cfg.Collections, "collections", cfg.Collections,
+		"number of lists, hashes and sets that the elements are spread across")
 	f.IntVar(&cfg.ValueSize, "value-size", cfg.ValueSize, "value size in bytes")
 	f.Float64Var(&cfg.Skew, "skew", cfg.Skew, "Zipf exponent of the key distribution; 0 is uniform")
 	f.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for keys and values")
-	f.BoolVar(&cfg.SlotAware, "slot-aware", cfg.SlotAware, "send each single-key command to the primary of its slot, and multi-key commands to any node")
-	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags, "give all keys of a request the same hash tag, as Redis Cluster requires")
-	f.StringVar(&cfg.Driver, "driver", cfg.Driver, "load `generator`: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
+	f.BoolVar(&cfg.SlotAware, "slot-aware", cfg.SlotAware,
+		"send each single-key command to the primary of its slot, and multi-key commands to any node")
+	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags,
+		"give all keys of a request the same hash tag, as Redis Cluster requires")
+	f.StringVar(&cfg.Driver, "driver", cfg.Driver,
+		"load `generator`: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
 	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops in the built-in driver")
 	f.StringVar(&cfg.RedisBenchmark, "redis-benchmark", cfg.RedisBenchmark, "`path` of the redis-benchmark binary")
-	setSection(f, "Load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew", "seed", "slot-aware",
+	setSection(f, "Load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew",
+		"seed", "slot-aware",
 		"hash-tags", "driver", "threads", "redis-benchmark")
 }
 
@@ -195,7 +208,8 @@ func roundFlags(f *pflag.FlagSet, cfg *load.Config) {
 
 func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.WatchLatency, "watch-latency", cfg.WatchLatency, fmt.Sprintf(
-		"send a steady load for --duration (%v) and print latency and errors every second; uses GET and SET unless --workloads is set", watchDuration))
+		"send a steady load for --duration (%v) and print latency and errors every second; uses GET and SET unless "+
+			"--workloads is set", watchDuration))
 	f.IntVar(&cfg.Rate, "rate", cfg.Rate, "target requests per second for --watch-latency; 0 is unthrottled")
 	setSection(f, "Steady load", "watch-latency", "rate")
 
@@ -210,5 +224,6 @@ func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.IdleClients, "idle-clients", cfg.IdleClients, "number of connections that idle opens")
 	f.DurationVar(&cfg.IdleDuration, "idle-duration", cfg.IdleDuration, "how long idle measures CPU usage")
 	f.DurationVar(&cfg.Settle, "settle", cfg.Settle, "how long to let memory usage settle before reading it")
-	setSection(f, "Memory workloads (fill and idle)", "fill-keys", "fill-value-size", "idle-clients", "idle-duration", "settle")
+	setSection(f, "Memory workloads (fill and idle)", "fill-keys", "fill-value-size", "idle-clients", "idle-duration",
+		"settle")
 }

@@ -42,7 +42,9 @@ func TestPeerFlagSyntax(t *testing.T) {
 			t.Errorf("%q: %q, %v", line, got, err)
 		}
 	}
-	for _, line := range []string{"cluster", "--peer=redis cluster frob", "--peer redis cluster", "--peer=cluster redis", "--port 7 frob"} {
+	for _, line := range []string{
+		"cluster", "--peer=redis cluster frob", "--peer redis cluster", "--peer=cluster redis", "--port 7 frob",
+	} {
 		if got, err := parsePeers(line); err == nil {
 			t.Errorf("%q was accepted as %q", line, got)
 		}
@@ -54,7 +56,8 @@ func TestResolveBenchTarget(t *testing.T) {
 	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"h:1"}) {
 		t.Errorf("%q %v", cfg.Addrs, err)
 	}
-	if err := resolveBenchTarget(&cfg, []string{"a:1", "b:2"}, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"a:1", "b:2"}) {
+	if err := resolveBenchTarget(&cfg, []string{"a:1", "b:2"}, "h:1"); err != nil ||
+		!slices.Equal(cfg.Addrs, []string{"a:1", "b:2"}) {
 		t.Errorf("%q %v", cfg.Addrs, err)
 	}
 	cfg.TargetNodes = 3

@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 const certHelp = `Creates everything that an encrypted cluster needs: a directory for each HOST, which you pass to that node with
 --tls-dir, and a directory for clients. A HOST is the IP address or DNS name of a node, or a comma-separated list
 of them. A node that is advertised by name also needs its IP address. The default is this machine.
@@ -60,7 +61,8 @@ func certCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "troupe-tls", "output `directory`")
-	cmd.Flags().StringSliceVar(&clients, "client", nil, "comma-separated `names` of clients to create certificates for; by default the first run creates one named "+defaultClientName)
+	cmd.Flags().StringSliceVar(&clients, "client", nil, "comma-separated `names` of clients to create certificates "+
+		"for; by default the first run creates one named "+defaultClientName)
 	return cmd
 }
 
@@ -123,7 +125,8 @@ type authority struct {
 func openAuthority(out string, create bool) (a authority, err error) {
 	dir := filepath.Join(out, authorityDir)
 	files := map[string]*[]byte{
-		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert, "clients-ca-key.pem": &a.clients.Key, nodeauth.FileName: &a.secret,
+		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert,
+		"clients-ca-key.pem": &a.clients.Key, nodeauth.FileName: &a.secret,
 	}
 	if !create {
 		for name, into := range files {
@@ -189,11 +192,14 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
-		target := suggest.Target{Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name))}
+		target := suggest.Target{
+			Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name)),
+		}
 		show("%s", target.RedisCLI())
 		show("%s", withProgramName(target.Troupe("cluster status")))
 	}
 	if first {
-		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))
+		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew "+
+			"certificates.\n", in(authorityDir))
 	}
 }

@@ -84,9 +84,11 @@ func (r *nodeClient) dial() (c net.Conn, err error) {
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &untrusted):
-		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, and --host", r.addr(), untrusted.Err)
+		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, "+
+			"and --host", r.addr(), untrusted.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host and --port", r.addr())
+		return nil, fmt.Errorf("no node is listening at %s; start one with `troupe`, or select another with --host "+
+			"and --port", r.addr())
 	case err != nil:
 		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", r.addr(), err)
 	}
@@ -117,13 +119,16 @@ func (r *nodeClient) do(args ...string) (string, error) {
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		r.close()
-		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port", r.addr(), replyTimeout)
+		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
+			r.addr(), replyTimeout)
 	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
 		r.close()
-		return "", fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key", r.addr(), err)
+		return "", fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key",
+			r.addr(), err)
 	case err != nil:
 		r.close()
-		return "", fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", r.addr(), err)
+		return "",
+			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", r.addr(), err)
 	case v.Kind == client.Error:
 		return "", r.explainError(suggest.Strip(string(v.Text)))
 	}
@@ -157,7 +162,8 @@ func (r *nodeClient) status() (*session.ClusterStatus, error) {
 	}
 	st := &session.ClusterStatus{}
 	if err := json.Unmarshal([]byte(text), st); err != nil {
-		return nil, fmt.Errorf("cannot parse the status from the node at %s (%w); check that this program and the node are the same version", r.addr(), err)
+		return nil, fmt.Errorf("cannot parse the status from the node at %s (%w); check that this program and the "+
+			"node are the same version", r.addr(), err)
 	}
 	return st, nil
 }

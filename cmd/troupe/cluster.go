@@ -22,12 +22,14 @@ func clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Inspect and manage a cluster",
-		Long:  "Inspects or changes the cluster through any one of its nodes.\nA NODE is a node's name, its ID or a prefix of it, or its host:port, as shown by `status`.",
-		Args:  cobra.NoArgs,
-		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
+		Long: "Inspects or changes the cluster through any one of its nodes.\n" +
+			"A NODE is a node's name, its ID or a prefix of it, or its host:port, as shown by `status`.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	node.addFlags(cmd.PersistentFlags())
-	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node), removeCommand(node), moveCommand(node), recoverCommand(node),
+	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node),
+		removeCommand(node), moveCommand(node), recoverCommand(node),
 		acknowledgeLossCommand(node))
 	return cmd
 }
@@ -37,12 +39,15 @@ func statusCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show cluster health, nodes and shard moves",
-		Long:  "Shows the cluster's health, its nodes, and shard moves in progress.\nThe exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached.",
-		Args:  cobra.NoArgs,
+		Long: "Shows the cluster's health, its nodes, and shard moves in progress.\n" +
+			"The exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
-			p := statusView{node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards}
+			p := statusView{
+				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards,
+			}
 			show := p.show
 			if asJSON {
 				show = showJSON
@@ -80,8 +85,9 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
-		Long:  "Starts a rebalance now. It evens out the number of shards per node first, then data size, then command load.\nThe cluster also rebalances automatically when it has been uneven for a while.",
-		Args:  cobra.NoArgs,
+		Long: "Starts a rebalance now. It evens out the number of shards per node first, then data size, then " +
+			"command load.\nThe cluster also rebalances automatically when it has been uneven for a while.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			if dry {
@@ -95,7 +101,8 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 			case "0":
 				fmt.Fprintln(c.OutOrStdout(), noMovesMessage)
 			default:
-				fmt.Fprintf(c.OutOrStdout(), "Shards to move: %s. Track progress with `troupe cluster status --watch`.\n", moves)
+				fmt.Fprintf(c.OutOrStdout(),
+					"Shards to move: %s. Track progress with `troupe cluster status --watch`.\n", moves)
 			}
 			return nil
 		},
@@ -116,7 +123,8 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 		fmt.Fprintln(out, noMovesMessage)
 	}
 	for _, m := range st.Planned {
-		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
+		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n",
+			m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
 	}
 	return nil
 }
@@ -126,8 +134,10 @@ func removeCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node that is down, losing any unreplicated data",
-		Long:  "Removes a node that is down from the cluster. Its shards are reopened on other nodes: from an on-disk replica if there\nis one, otherwise from a stale replica, otherwise empty. If data would be lost, the command says so and asks for confirmation.\nTo remove a node that is up, drain it instead.",
-		Args:  cobra.ExactArgs(1),
+		Long: "Removes a node that is down from the cluster. Its shards are reopened on other nodes: from an " +
+			"on-disk replica if there\nis one, otherwise from a stale replica, otherwise empty. If data would be " +
+			"lost, the command says so and asks for confirmation.\nTo remove a node that is up, drain it instead.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			return removeNode(c, node, args[0], &confirmer)
@@ -149,20 +159,27 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	}
 	result := "It held no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
-		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.",
+			nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
-		warning := "Node %s is down, and only a stale replica on %s remains. Removing the node permanently loses its latest writes."
+		warning := "Node %s is down, and only a stale replica on %s remains. Removing the node permanently loses its " +
+			"latest writes."
 		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		result = fmt.Sprintf("Node %s is taking over its %s from a stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s is taking over its %s from a stale replica.",
+			nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.Keys != 0 {
-		warning := "Node %s is down with %s and %s that no other node has.\nRemoving it permanently loses this data, even if the node comes back."
+		warning := "Node %s is down with %s and %s that no other node has.\n" +
+			"Removing it permanently loses this data, even if the node comes back."
 		if n.OnDisk {
-			warning = "Node %s is down with %s and %s stored only on its disk. Restart the node to recover them.\nRemoving it abandons this data: if the node comes back, it moves its files aside and the cluster never reads them."
+			warning = "Node %s is down with %s and %s stored only on its disk. Restart the node to recover them.\n" +
+				"Removing it abandons this data: if the node comes back, it moves its files aside and the cluster " +
+				"never reads them."
 		}
-		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
+		if err := confirmer.confirm(c,
+			fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
@@ -199,7 +216,8 @@ func moveCommand(node *nodeClient) *cobra.Command {
 			if _, err := node.call("TROUPE", "MOVE", args[0], args[1]); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Moving shard %s to %s. Track progress with `troupe cluster status --watch`.\n", args[0], args[1])
+			fmt.Fprintf(c.OutOrStdout(),
+				"Moving shard %s to %s. Track progress with `troupe cluster status --watch`.\n", args[0], args[1])
 			return nil
 		},
 	}
@@ -209,8 +227,9 @@ func drainCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all shards off a node and wait until it is empty",
-		Long:  "Moves all shards of a node to the other nodes without downtime, and shows progress until the node is empty.\nCtrl-C stops only this command; the drain continues.",
-		Args:  cobra.ExactArgs(1),
+		Long: "Moves all shards of a node to the other nodes without downtime, and shows progress until the node is " +
+			"empty.\nCtrl-C stops only this command; the drain continues.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			return drain(c.Context(), node, args[0], c.OutOrStdout())
@@ -243,14 +262,16 @@ func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer)
 		case n == nil:
 			return p.finish(nil, "The node has left the cluster.")
 		case n.State == "down":
-			return p.finish(fmt.Errorf("node %s went down with %d shards still on it; restart it, or remove it with `troupe cluster remove %[1]s`", nodeName(n), n.Shards))
+			return p.finish(fmt.Errorf("node %s went down with %d shards still on it; restart it, or remove it with "+
+				"`troupe cluster remove %[1]s`", nodeName(n), n.Shards))
 		case st.Drained(n):
 			return p.finish(nil, fmt.Sprintf("Node %s is empty and can be stopped without data loss.", nodeName(n)))
 		}
 		p.show(drainLine(st, n))
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, fmt.Sprintf("Node %s continues to drain. Track progress with `troupe cluster status --watch`.", nodeName(n)))
+			return p.finish(nil, fmt.Sprintf("Node %s continues to drain. Track progress with `troupe cluster status "+
+				"--watch`.", nodeName(n)))
 		case <-time.After(pollInterval):
 		}
 	}
@@ -321,7 +342,9 @@ func (p *progressLine) finish(err error, messages ...string) error {
 
 // watchStatus shows the status every second until ctx is done. If the node does not respond, it shows the error and
 // keeps trying.
-func watchStatus(ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error) error {
+func watchStatus(
+	ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error,
+) error {
 	live := terminal.IsTerminal(out)
 	for {
 		var page strings.Builder

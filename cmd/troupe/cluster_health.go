@@ -29,7 +29,8 @@ const statsWindowSeconds = 4
 
 // fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
 func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
-	text, err := node.call(append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
+	text, err := node.call(
+		append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,9 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 
 // printHealth writes the health findings, which are the same ones that the console and alerts show.
 func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
-	for _, f := range health.Evaluate(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
+	for _, f := range health.Evaluate(&health.Cluster{
+		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target,
+	}) {
 		switch f.Level {
 		case health.Critical:
 			f.Summary = p.style.Bad(f.Summary)

@@ -12,8 +12,10 @@ func acknowledgeLossCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge-loss ID",
 		Short: "Stop reporting a data loss",
-		Long:  "The cluster reports every data loss in its log, status, alerts and metrics until an operator acknowledges it.\nThis command acknowledges the loss with the ID that `status` shows, and all earlier ones. It does not restore any data.",
-		Args:  cobra.ExactArgs(1),
+		Long: "The cluster reports every data loss in its log, status, alerts and metrics until an operator " +
+			"acknowledges it.\nThis command acknowledges the loss with the ID that `status` shows, and all earlier " +
+			"ones. It does not restore any data.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 63)
 			if err != nil || id == 0 {

@@ -21,8 +21,13 @@ func recoverCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from a permanent loss of quorum",
-		Long:  "A cluster that has lost its majority of voters stops serving keys, because the missing nodes might still be serving them.\nIf those nodes will never return, run this command against a surviving node. The survivors continue with the keys that they\nhave, and the shards of the missing nodes restart empty. The command shows what will be lost and asks for confirmation.\n\nMake sure that the missing nodes are really stopped. If they are only unreachable from here, you will end up with two clusters (split brain).",
-		Args:  cobra.NoArgs,
+		Long: "A cluster that has lost its majority of voters stops serving keys, because the missing nodes might " +
+			"still be serving them.\nIf those nodes will never return, run this command against a surviving node. " +
+			"The survivors continue with the keys that they\nhave, and the shards of the missing nodes restart " +
+			"empty. The command shows what will be lost and asks for confirmation.\n\n" +
+			"Make sure that the missing nodes are really stopped. If they are only unreachable from here, you will " +
+			"end up with two clusters (split brain).",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			return recoverCluster(c, node, &confirmer)
@@ -39,10 +44,13 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	}
 	m := st.Missing
 	if m == nil {
-		return errors.New("this node has quorum, so there is nothing to recover; to remove a node that is permanently down, run `troupe cluster remove NODE`")
+		return errors.New("this node has quorum, so there is nothing to recover; to remove a node that is " +
+			"permanently down, run `troupe cluster remove NODE`")
 	}
-	if err := confirmer.confirm(c, fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\nRecovering without them permanently loses these keys, even if the nodes come back.",
-		strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
+	if err := confirmer.confirm(c,
+		fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\n"+
+			"Recovering without them permanently loses these keys, even if the nodes come back.",
+			strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
 		return err
 	}
 	if _, err := node.call("TROUPE", "RECOVER", "YES"); err != nil {
@@ -61,10 +69,12 @@ func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error
 		}
 		summary := fmt.Sprintf("%d of %d shards are available", servedShards(st), len(st.Shards))
 		if allServed(st) {
-			return p.finish(nil, fmt.Sprintf("Recovery complete: %s, %s, all available.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
+			return p.finish(nil, fmt.Sprintf("Recovery complete: %s, %s, all available.",
+				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
 		}
 		if time.Now().After(end) {
-			return p.finish(fmt.Errorf("recovery has started but not finished: %s\nTrack progress with `troupe cluster status --watch`", summary))
+			return p.finish(fmt.Errorf("recovery has started but not finished: %s\n"+
+				"Track progress with `troupe cluster status --watch`", summary))
 		}
 		p.show(summary)
 		select {

@@ -13,8 +13,9 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "shrink N",
 		Short: "Drain all but the first N nodes and wait until they are empty",
-		Long:  "Drains all but the first N nodes, in the order that `status` shows (node-2 before node-10). Witnesses are not counted.\nThe Helm chart runs this command before it removes pods.",
-		Args:  cobra.ExactArgs(1),
+		Long: "Drains all but the first N nodes, in the order that `status` shows (node-2 before node-10). " +
+			"Witnesses are not counted.\nThe Helm chart runs this command before it removes pods.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			stay, err := strconv.Atoi(args[0])
 			if err != nil || stay < 1 {

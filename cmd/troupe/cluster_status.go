@@ -100,7 +100,8 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", this node"
 		}
-		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, formatCount(n.Keys), replicas(replicaList(st, n)), state)
+		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards,
+			formatCount(n.Keys), replicas(replicaList(st, n)), state)
 	}
 }
 
@@ -137,9 +138,11 @@ func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		}
 		silent := ""
 		if t.UnresponsiveMillis > 0 {
-			silent = ", which had been unresponsive for " + formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+			silent = ", which had been unresponsive for " +
+				formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
-		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(t.At, now), nameOf(st, t.To), plural(t.Shards, "shard"), nameOf(st, t.From), silent)
+		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(t.At, now), nameOf(st, t.To),
+			plural(t.Shards, "shard"), nameOf(st, t.From), silent)
 	}
 }
 
@@ -219,7 +222,8 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
-		for i++; len(st.Shards) > maxUngroupedShards && i < len(st.Shards) && sameShardState(first, &st.Shards[i]); i++ {
+		for i++; len(st.Shards) > maxUngroupedShards && i < len(st.Shards) &&
+			sameShardState(first, &st.Shards[i]); i++ {
 			last = &st.Shards[i]
 			epoch = max(epoch, last.Epoch)
 			if keys += last.Keys; last.Keys < 0 {
@@ -230,13 +234,15 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if last != first {
 			shards += "-" + strconv.Itoa(last.Shard)
 		}
-		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n", shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
+		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n",
+			shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
 			replicas(shardReplicas(st, first)), epoch, formatCount(keys), shardState(st, first, now))
 	}
 }
 
 func sameShardState(a, b *session.ShardStatus) bool {
-	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
+	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 &&
+		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
 // shardReplicas names the replicas of a shard. For a shard that is under-replicated after a failover, all are shown as

@@ -52,7 +52,12 @@ func threeNodes() *session.ClusterStatus {
 	return st
 }
 
-const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\nNODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\nnode-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\nMOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
+const statusOfThree = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no " +
+	"replica.\nRemove it and abandon its data: `troupe cluster remove node-3`.\n\n" +
+	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
+	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +
+	"node-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\n" +
+	"MOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
 
 const shardsOfThree = `
 Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3
@@ -101,15 +106,18 @@ func TestStatusShowsReplicas(t *testing.T) {
 	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
 	st.Shards[1].UnderReplicated = true
 	st.Failovers = []session.FailoverStatus{
-		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
+		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
+		{From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
 	if err := (&statusView{shards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n", "10         node-1 (syncing)  leaving", "187,497    -  ",
-		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster", "up, under-replicated\n",
+		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n",
+		"10         node-1 (syncing)  leaving", "187,497    -  ",
+		"\n\n60 s ago: node-1 took over 1 shard from node-3, which had been unresponsive for 2.6 s\n\nCluster",
+		"up, under-replicated\n",
 		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -247,7 +255,8 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)
 		d := *g.Server.Env.Topology.Load()
 		d.Epoch, d.Members = 2, nil
 		for i := 1; i <= 3; i++ {
-			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
+			d.Members = append(d.Members,
+				topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
 		d.Members[2].State = topology.Down
 		g.Server.Env.Topology.Advance(&d)
@@ -264,7 +273,8 @@ func TestClusterCommands(t *testing.T) {
 		{"rebalance", "Shards to move: 3. Track progress", "rebalance"},
 		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
 		{"remove node-3 --yes", "Node node-3 was removed. Shards restarting empty on other nodes: 1.", "forget 3"},
-		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\nNode node-1 is empty and can be stopped", "drain 1"},
+		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
+			"Node node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
@@ -280,7 +290,8 @@ func TestClusterCommands(t *testing.T) {
 	}
 	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
 	st := &session.ClusterStatus{}
-	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" || len(st.Shards) != 4 {
+	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" ||
+		len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
 	}
 }
@@ -296,14 +307,16 @@ func TestClusterErrors(t *testing.T) {
 	nobody := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	l.Close()
 	for _, c := range []struct{ words, port, want string }{
-		{"status", nobody, "no node is listening at 127.0.0.1:" + nobody + "; start one with `troupe`, or select another with --host and --port"},
+		{"status", nobody, "no node is listening at 127.0.0.1:" + nobody +
+			"; start one with `troupe`, or select another with --host and --port"},
 		{"status", locked, "the node at 127.0.0.1:" + locked + " requires a password; set --pass"},
 		{"status --pass wrong", locked, "rejected the password"},
 		{"status --pass x", alone, "rejected the password"},
 		{"rebalance", port, "the catalog has no leader now"},
 		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
 		{"drain node-3", port, "node node-3 is down and cannot be drained"},
-		{"remove node-3", port, "Node node-3 is down with 1 shard and 187,497 keys that no other node has.\nRemoving it permanently loses this data"},
+		{"remove node-3", port, "Node node-3 is down with 1 shard and 187,497 keys that no other node has.\n" +
+			"Removing it permanently loses this data"},
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
@@ -315,7 +328,8 @@ func TestClusterErrors(t *testing.T) {
 			t.Errorf("%s: %v, want %s\n%s", c.words, err, c.want, out)
 		}
 	}
-	if out, err := runCommand(context.Background(), "cluster", "status", "--pass", "secret", "--port", locked); err != nil ||
+	if out, err := runCommand(context.Background(), "cluster", "status", "--pass", "secret", "--port",
+		locked); err != nil ||
 		!strings.Contains(out, "start a second node to enable replication") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -325,12 +339,15 @@ func TestClusterErrors(t *testing.T) {
 func TestRecoverCommand(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
-	if out, err := runCommand(context.Background(), "cluster", "recover", "--port", port); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
+	if out, err := runCommand(context.Background(), "cluster", "recover", "--port", port); err == nil ||
+		!strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	f.st.Quorum, f.st.Missing = false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
+	f.st.Quorum, f.st.Missing =
+		false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
 	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
-	if want := "Missing nodes: node-2, node-3, with 2 shards and 187,507 keys that no other node has."; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "Missing nodes: node-2, node-3, with 2 shards and 187,507 keys that no other node has."; err == nil ||
+		!strings.Contains(err.Error(), want) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if asked := f.takeCalls(); asked != "" {
@@ -350,7 +367,8 @@ func TestClusterWatch(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- runCommandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
 	out.await(t, "1 of 4 shards")
-	for end := time.Now().Add(testTimeout); strings.Count(out.String(), "1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); strings.Count(out.String(),
+		"1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the status was shown only once")
 		}
@@ -378,15 +396,17 @@ func TestNumberFormatting(t *testing.T) {
 		}
 	}
 	for d, want := range map[time.Duration]string{
-		-time.Second: "0.0 s", 1500 * time.Millisecond: "1.5 s", time.Minute: "60 s", time.Hour: "60 min", 47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
+		-time.Second: "0.0 s", 1500 * time.Millisecond: "1.5 s", time.Minute: "60 s", time.Hour: "60 min",
+		47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
 	} {
 		if got := formatDuration(d); got != want {
 			t.Errorf("length(%v) = %s", d, got)
 		}
 	}
 	for m, want := range map[*session.MoveStatus]string{
-		{KeysLeft: -1, BytesLeft: -1}: "?", {KeysSent: 1, KeysLeft: 3}: "25%", {KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
-		{}: "?", {KeysSent: 5}: "100%",
+		{KeysLeft: -1, BytesLeft: -1}: "?", {KeysSent: 1, KeysLeft: 3}: "25%",
+		{KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
+		{}:                                     "?", {KeysSent: 5}: "100%",
 	} {
 		if got := movePercent(m); got != want {
 			t.Errorf("%+v: %s, want %s", m, got, want)

@@ -27,14 +27,17 @@ const fromFileAnnotation = "troupe_from_file"
 
 // unsafeToIgnore maps the directives that prevent startup to advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule":     "Troupe does not support Redis modules; remove this line if no client needs the module",
-	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on >PASSWORD ~* &* +@all -flushall`",
-	"sentinel":       "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server configuration file instead",
+	"loadmodule": "Troupe does not support Redis modules; remove this line if no client needs the module",
+	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
+		">PASSWORD ~* &* +@all -flushall`",
+	"sentinel": "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server " +
+		"configuration file instead",
 }
 
 // multiArgDirectives lists the directives that take several arguments, apart from list-valued flags.
 var multiArgDirectives = []string{
-	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof", "save",
+	"bind", "client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "replicaof",
+	"save",
 	"rdma-bind", "shutdown-on-sigint", "shutdown-on-sigterm",
 }
 
@@ -86,7 +89,8 @@ func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []
 		if closest := closestArgs(d.Name, d.Args); !slices.Equal(closest, d.Args) {
 			given := d.Value()
 			d.Args = closest
-			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, given, d.Value()))
+			notes = append(notes,
+				fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, given, d.Value()))
 		}
 		if err := setDirective(flags, &d); err != nil {
 			// Omit the value, which may be a secret.
@@ -184,11 +188,14 @@ func overriddenSettings(flags *pflag.FlagSet, g *server.Node) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
 		// The node reports a replication factor mismatch itself.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
-			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
+			notes = append(notes,
+				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
-	if f, shards := flags.Lookup("shards"), len(g.Coordinator.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {
-		notes = append(notes, fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))
+	if f, shards := flags.Lookup("shards"), len(g.Coordinator.Env.Shards); f.Changed &&
+		f.Value.String() != strconv.Itoa(shards) {
+		notes = append(notes,
+			fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))
 	}
 	return notes
 }

@@ -21,7 +21,9 @@ import (
 const maxDevNodes = 32
 
 // devFlags lists the node flags that `troupe dev` sets individually for each node.
-var devFlags = []string{"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port"}
+var devFlags = []string{
+	"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port",
+}
 
 // devCommand returns `troupe dev`, which runs all nodes of a cluster as child processes.
 func devCommand() *cobra.Command {
@@ -31,8 +33,9 @@ func devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Start a local development cluster in this terminal",
-		Long:  "Starts a multi-node cluster on this machine, with one process per node. Ctrl-C stops it.\nFlags of `troupe node` are passed to every node.",
-		Args:  cobra.NoArgs,
+		Long: "Starts a multi-node cluster on this machine, with one process per node. Ctrl-C stops it.\n" +
+			"Flags of `troupe node` are passed to every node.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > maxDevNodes {
 				return fmt.Errorf("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
@@ -59,8 +62,10 @@ func devCommand() *cobra.Command {
 	f.SortFlags = false
 	f.IntVar(&nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&port, "port", 6379, "client `port` of the first node; the others use the following ports")
-	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the following ports. The default is --port + 1200, and 0 picks free ports")
-	f.StringVar(&dir, "dir", "", "data `directory` for the nodes; by default a temporary directory that is deleted on exit")
+	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the "+
+		"following ports. The default is --port + 1200, and 0 picks free ports")
+	f.StringVar(&dir, "dir", "",
+		"data `directory` for the nodes; by default a temporary directory that is deleted on exit")
 	setSection(f, "Clients", "port", "cluster-mode-port")
 	setSection(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -93,7 +98,9 @@ func isDevFlag(name string) bool {
 }
 
 // newDevCluster prepares the child processes. node holds the flags of `troupe node`.
-func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterModePort int, dir string) (*devCluster, error) {
+func newDevCluster(
+	c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterModePort int, dir string,
+) (*devCluster, error) {
 	if err := checkPorts("port", port, nodes); err != nil {
 		return nil, err
 	}
@@ -139,7 +146,8 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 		name := "node-" + strconv.Itoa(i+1)
 		args := []string{"node"}
 		for j, value := range []string{
-			strconv.Itoa(port + i), internalPorts[3*i], internalPorts[3*i+1], internalPorts[3*i+2], strings.Join(join, ","), strconv.Itoa(nodes),
+			strconv.Itoa(port + i), internalPorts[3*i], internalPorts[3*i+1], internalPorts[3*i+2],
+			strings.Join(join, ","), strconv.Itoa(nodes),
 			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)),
 		} {
 			if node.Lookup(devFlags[j]) != nil {
@@ -150,7 +158,8 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 		cmd.Args[0] = os.Args[0] // so that the child's suggested commands name the program as the user did
 		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
 		setProcessGroup(cmd)
-		d.children = append(d.children, &child{name: name, port: port + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
+		d.children = append(d.children,
+			&child{name: name, port: port + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
 	}
 	return d, nil
 }
@@ -163,7 +172,8 @@ func checkPorts(flag string, first, count int) error {
 	for port := first; port < first+count; port++ {
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
-			return fmt.Errorf("port %d is in use; select the first of %d consecutive free ports with --%s", port, count, flag)
+			return fmt.Errorf("port %d is in use; select the first of %d consecutive free ports with --%s",
+				port, count, flag)
 		}
 		l.Close()
 	}

@@ -110,7 +110,8 @@ func (d *devCluster) awaitReady(ctx context.Context) error {
 	defer r.close()
 	err := d.await(ctx, joinTimeout, func() bool { return d.joined(r) })
 	if errors.Is(err, errWaitTimeout) {
-		d.printf("The nodes are running but have not formed a cluster yet. See `%s`.", d.target().Troupe("cluster status"))
+		d.printf("The nodes are running but have not formed a cluster yet. See `%s`.",
+			d.target().Troupe("cluster status"))
 		return nil
 	}
 	return err
@@ -164,7 +165,8 @@ func (d *devCluster) printBanner() {
 		others = fmt.Sprintf("   (or %s; any node serves any key)", strings.Join(ports, ", "))
 	}
 	d.printf("\nNodes running: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
-		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort), withProgramName(d.target().Troupe("cluster status --watch")))
+		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort),
+		withProgramName(d.target().Troupe("cluster status --watch")))
 }
 
 // target returns the node that suggested commands connect to.
@@ -183,7 +185,8 @@ func (d *devCluster) supervise(ctx context.Context) error {
 			if left--; ctx.Err() != nil {
 				return nil
 			}
-			d.printf("%s exited: %v. The other nodes are still running. To restart it:\n  %s", c.name, c.exitReason(), c.restartCommand())
+			d.printf("%s exited: %v. The other nodes are still running. To restart it:\n  %s",
+				c.name, c.exitReason(), c.restartCommand())
 		}
 	}
 	return errors.New("all nodes have exited")

@@ -122,13 +122,15 @@ func TestNodesExitWithDev(t *testing.T) {
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := c.Do(testTimeout, "BLPOP", "nothing", "0"); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+	if v, err := c.Do(testTimeout, "BLPOP", "nothing", "0"); !errors.Is(err, io.EOF) &&
+		!errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the node is still running: %v %v", v, err)
 	}
 	_ = dev.Wait()
 	// The node writes to its directory until it exits. It is an orphan, so it may remain a zombie.
 	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
-		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil || strings.Contains(string(stat), ") Z ") {
+		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil ||
+			strings.Contains(string(stat), ") Z ") {
 			return
 		} else if time.Now().After(end) {
 			t.Fatalf("the node is still running: %s", stat)
@@ -139,7 +141,8 @@ func TestNodesExitWithDev(t *testing.T) {
 func TestDevExitsIfNodeFailsToStart(t *testing.T) {
 	t.Setenv(asProgram, "1")
 	port := consecutivePorts(t, 1)
-	out, err := runCommand(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards", "9999")
+	out, err := runCommand(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards",
+		"9999")
 	if err == nil || !strings.Contains(err.Error(), "node-1 has exited: exit status 1") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -159,10 +162,12 @@ func TestDevRejectsInvalidFlags(t *testing.T) {
 		{"dev --nodes 0", "--nodes 0: must be between 1 and 32"},
 		{"dev --nodes 33", "--nodes 33: must be between 1 and 32"},
 		{"dev --port 65535", "--port 65535: needs 3 consecutive ports between 1 and 65535"},
-		{"dev --port " + taken, "port " + taken + " is in use; select the first of 3 consecutive free ports with --port"},
+		{"dev --port " + taken,
+			"port " + taken + " is in use; select the first of 3 consecutive free ports with --port"},
 		{"dev --nodes x", "--nodes x: expected a whole number"},
 	} {
-		if _, err := runCommand(context.Background(), strings.Fields(c.words)...); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := runCommand(context.Background(), strings.Fields(c.words)...); err == nil ||
+			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.words, err, c.want)
 		}
 	}
@@ -196,7 +201,8 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 		}
 		joins = append(joins, join[1])
 		for _, want := range []string{
-			"node --port=" + strconv.Itoa(port+i) + " ", "--bootstrap-expect=2 --dir=/d/" + c.name + " --name=" + c.name,
+			"node --port=" + strconv.Itoa(port+i) + " ",
+			"--bootstrap-expect=2 --dir=/d/" + c.name + " --name=" + c.name,
 			" --shards=8",
 		} {
 			if !strings.Contains(line, want) {
@@ -205,7 +211,8 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 		}
 	}
 	for _, c := range d.children {
-		if all := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(all, "a b") || !slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
+		if all := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(all, "a b") ||
+			!slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
 			t.Errorf("%s must receive the password only through its environment: %s", c.name, all)
 		}
 	}

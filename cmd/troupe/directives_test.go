@@ -14,7 +14,8 @@ func TestRemoteLocationsAreRejected(t *testing.T) {
 		"backup s3://bucket/prefix", "backup admin@host:/backups", "backup -", "restore gs://bucket",
 		"cert --out s3://bucket", "repair --dir s3://bucket", "node --dir s3://bucket",
 	} {
-		if _, err := runCommand(t.Context(), strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "not a local path") {
+		if _, err := runCommand(t.Context(), strings.Fields(line)...); err == nil ||
+			!strings.Contains(err.Error(), "not a local path") {
 			t.Errorf("troupe %s: %v", line, err)
 		}
 	}
@@ -25,7 +26,8 @@ func TestRemoteLocationsAreRejected(t *testing.T) {
 
 func TestIneffectiveOptionsAreReported(t *testing.T) {
 	port := consecutivePorts(t, 1)
-	out, _ := background(t, "--isolated --console-port 0 --port %d --zone a --unixsocketperm 700 --tls-auth-clients no --lookahead 4", port)
+	out, _ := background(t,
+		"--isolated --console-port 0 --port %d --zone a --unixsocketperm 700 --tls-auth-clients no --lookahead 4", port)
 	out.await(t, "Connect:")
 	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
 		out.await(t, "--"+name+" has no effect")

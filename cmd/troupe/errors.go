@@ -61,7 +61,9 @@ func argsError(cmd *cobra.Command, args []string) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	switch {
 	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
-		return &usageError{cmd, terminal.Quote(args[1]) + ": expected only one file; quote a flag value that contains spaces"}
+		return &usageError{
+			cmd, terminal.Quote(args[1]) + ": expected only one file; quote a flag value that contains spaces",
+		}
 	case wants == "[FILE]":
 		return &usageError{cmd, terminal.Quote(args[0]) + ": node accepts only flags and a configuration file"}
 	case cmd.HasSubCommands():
@@ -105,7 +107,10 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		return &usageError{cmd, text}
 	case errors.As(err, &value):
-		return &usageError{cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()), expectedValue(value.GetFlag(), value.Unwrap()))}
+		return &usageError{
+			cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()),
+				expectedValue(value.GetFlag(), value.Unwrap())),
+		}
 	case errors.As(err, &missing):
 		what, _ := pflag.UnquoteUsage(missing.GetFlag())
 		return &usageError{cmd, fmt.Sprintf("--%s: missing %s", missing.GetFlag().Name, what)}
@@ -152,7 +157,8 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if _, none := f.Annotations[noEnvAnnotation]; none || f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
+		if _, none := f.Annotations[noEnvAnnotation]; none || f.Changed || value == "" || failed != nil || service ||
+			f.Name == "help" || f.Name == "version" {
 			return // container images may set TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {

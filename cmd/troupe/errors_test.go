@@ -37,7 +37,8 @@ func TestUsageErrors(t *testing.T) {
 			t.Errorf("troupe %s: no error", c.words)
 			continue
 		}
-		if text := formatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") || !strings.Contains(text, " --help\n") {
+		if text := formatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") ||
+			!strings.Contains(text, " --help\n") {
 			t.Errorf("troupe %s: %s", c.words, text)
 		}
 	}
@@ -55,9 +56,14 @@ func TestEnvironmentVariables(t *testing.T) {
 		{"TROUPE_PORT", "", ""},
 		{"TROUPE_PORT", "http://x", "environment variable TROUPE_PORT=http://x: expected a whole number"},
 		{"TROUPE_ISOLATED", "si", "environment variable TROUPE_ISOLATED=si: expected true or false"},
-		{"TROUPE_MAXCLIENTS", "0", "--maxclients 0: must be between 1 and 1048576 (from the environment: TROUPE_MAXCLIENTS)"},
-		{"TROUPE_MAXMEMORY", "much", "--maxmemory much: must be a size such as 2gb, or 0 for no limit (from the environment: TROUPE_MAXMEMORY)"},
-		{"TROUPE_MAXMEMORY_POLICY", "all", "--maxmemory-policy all: argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction (from the environment: TROUPE_MAXMEMORY_POLICY)"},
+		{"TROUPE_MAXCLIENTS", "0",
+			"--maxclients 0: must be between 1 and 1048576 (from the environment: TROUPE_MAXCLIENTS)"},
+		{"TROUPE_MAXMEMORY", "much",
+			"--maxmemory much: must be a size such as 2gb, or 0 for no limit (from the environment: TROUPE_MAXMEMORY)"},
+		{"TROUPE_MAXMEMORY_POLICY", "all",
+			"--maxmemory-policy all: argument(s) must be one of the following: volatile-lru, volatile-lfu, " +
+				"volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction (from the " +
+				"environment: TROUPE_MAXMEMORY_POLICY)"},
 		{"TROUPE_BIND", "nosuchhost.invalid", "(from the environment: TROUPE_BIND)"},
 	} {
 		t.Run(c.name+"="+c.value, func(t *testing.T) {
@@ -92,11 +98,13 @@ func TestLogLevel(t *testing.T) {
 		logged bool
 	}{{"", "warning", false}, {"debug", "debug", true}, {"notice", "notice", false}} {
 		if step.set != "" {
-			if v, err := c.Do(testTimeout, "CONFIG", "SET", "loglevel", step.set); err != nil || string(v.Text) != "OK" {
+			if v, err := c.Do(testTimeout, "CONFIG", "SET", "loglevel", step.set); err != nil ||
+				string(v.Text) != "OK" {
 				t.Fatalf("%s %v", v.Text, err)
 			}
 		}
-		if v, err := c.Do(testTimeout, "CONFIG", "GET", "loglevel"); err != nil || string(v.Elems[1].Text) != step.shown {
+		if v, err := c.Do(testTimeout, "CONFIG", "GET", "loglevel"); err != nil ||
+			string(v.Elems[1].Text) != step.shown {
 			t.Errorf("loglevel is %v %v, want %s", v, err, step.shown)
 		}
 		if logged := slog.Default().Enabled(ctx, slog.LevelDebug); logged != step.logged {
@@ -107,7 +115,8 @@ func TestLogLevel(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil || !strings.Contains(err.Error(), "--log-level loud: expected debug, info or warn") {
+	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil ||
+		!strings.Contains(err.Error(), "--log-level loud: expected debug, info or warn") {
 		t.Error(err)
 	}
 }
@@ -148,11 +157,13 @@ func TestHelp(t *testing.T) {
 	if out, err := runCommand(t.Context(), "help", "bench"); err != nil || out != same {
 		t.Errorf("troupe help bench: %v\n%s", err, out)
 	}
-	if _, err := runCommand(t.Context(), "help", "staus"); err == nil || !strings.Contains(err.Error(), "did you mean `troupe cluster status`?") {
+	if _, err := runCommand(t.Context(), "help", "staus"); err == nil ||
+		!strings.Contains(err.Error(), "did you mean `troupe cluster status`?") {
 		t.Errorf("troupe help staus: %v", err)
 	}
 	out, _ := runCommand(t.Context(), "node", "--help")
-	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT", "node [FILE] [flags]") {
+	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT",
+		"node [FILE] [flags]") {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is not in the help:\n%s", text, out)
 		}

@@ -53,7 +53,8 @@ func TestLowOpenFileLimit(t *testing.T) {
 			}
 		}
 		v, err := c.Do(testTimeout, "PING")
-		if served := string(v.Text) == "PONG"; err != nil || served != (i < most) || !served && string(v.Text) != "ERR max number of clients reached" {
+		if served := string(v.Text) == "PONG"; err != nil || served != (i < most) ||
+			!served && string(v.Text) != "ERR max number of clients reached" {
 			t.Fatalf("client %d of %d: %q %v\n%s", i+1, most, v.Text, err, out.String())
 		}
 	}

@@ -22,11 +22,17 @@ func importCommand() *cobra.Command {
 	node := &nodeClient{}
 	var confirmer confirmation
 	cmd := &cobra.Command{
-		Use:     "import SOURCE",
-		Short:   "Import data from a running Redis or from its files",
-		Long:    "Replaces all data in the cluster with that of SOURCE. The existing data is removed only after all of SOURCE has been read, so the node temporarily needs disk space for both.\n\nSOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any node of a Redis Cluster. The cluster copies its keys and then replicates every change, even after this command exits. Clients can read from the cluster during that time, and can write after `troupe import switch`.\n\nSOURCE can also be local files: one or more RDB files, an AOF, or an appendonlydir.",
-		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n  troupe import /var/lib/redis/dump.rdb",
-		Args:    cobra.ArbitraryArgs,
+		Use:   "import SOURCE",
+		Short: "Import data from a running Redis or from its files",
+		Long: "Replaces all data in the cluster with that of SOURCE. The existing data is removed only after all " +
+			"of SOURCE has been read, so the node temporarily needs disk space for both.\n\n" +
+			"SOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any " +
+			"node of a Redis Cluster. The cluster copies its keys and then replicates every change, even after this " +
+			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
+			"switch`.\n\nSOURCE can also be local files: one or more RDB files, an AOF, or an appendonlydir.",
+		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
+			"  troupe import /var/lib/redis/dump.rdb",
+		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			m := newImportRun(c, node)
@@ -42,18 +48,25 @@ func importCommand() *cobra.Command {
 	confirmer.addFlag(cmd)
 	node.addFlags(cmd.PersistentFlags())
 	add := func(name string, run func(*importRun) error, short, long string) {
-		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-			defer node.close()
-			return run(newImportRun(c, node))
-		}})
+		cmd.AddCommand(&cobra.Command{Use: name, Short: short, Long: long, Args: cobra.NoArgs,
+			RunE: func(c *cobra.Command, _ []string) error {
+				defer node.close()
+				return run(newImportRun(c, node))
+			}})
 	}
-	add("status", (*importRun).status, "Show the progress of the import", "Shows the progress of the import. Exits with an error if the import has failed.")
+	add("status", (*importRun).status, "Show the progress of the import",
+		"Shows the progress of the import. Exits with an error if the import has failed.")
 	add("check", (*importRun).check, "Compare every key with the source",
-		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while the source stays online. Exits with an error if any key differs.")
+		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while "+
+			"the source stays online. Exits with an error if any key differs.")
 	add("switch", (*importRun).switchOver, "Stop writes on the source and accept them on the cluster",
-		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop the source. Restarting a source server lifts its write block.")
+		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source "+
+			"keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The "+
+			"switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop "+
+			"the source. Restarting a source server lifts its write block.")
 	add("stop", (*importRun).stop, "Stop the import and leave the source unchanged",
-		"Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and the source accept writes.")
+		"Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and the "+
+			"source accept writes.")
 	return cmd
 }
 
@@ -124,7 +137,8 @@ func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 		select {
 		case <-time.After(importPollInterval):
 		case <-m.ctx.Done():
-			return st, errors.New("the import continues in the background; check it with `troupe import status`, or stop it with `troupe import stop`")
+			return st, errors.New("the import continues in the background; check it with `troupe import status`, or " +
+				"stop it with `troupe import stop`")
 		}
 	}
 }
@@ -156,7 +170,8 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 		m.printf("%s is %s: %s keys in %s MB.", s.Address, what, formatCount(s.Keys), formatCount(s.Memory>>20+1))
 	}
 	if len(s.UnsupportedCommands) > 0 {
-		m.printf("Its clients have used commands that Troupe does not support: %s.", strings.Join(s.UnsupportedCommands, ", "))
+		m.printf("Its clients have used commands that Troupe does not support: %s.",
+			strings.Join(s.UnsupportedCommands, ", "))
 	}
 	if err := confirm(); err != nil {
 		return err
@@ -179,14 +194,17 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 	if st.Phase == upstream.Failed && st.Unchanged {
 		m.printWarnings(&st)
 		if _, stopErr := m.call("STOP"); stopErr == nil {
-			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it accepts writes",
+			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it "+
+				"accepts writes",
 				st.Source.Address, st.Problem)
 		}
 	}
 	if err == nil {
 		m.printWarnings(&st)
-		m.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.", formatCount(st.Keys), time.Since(m.began).Seconds())
-		m.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to the cluster.")
+		m.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.",
+			formatCount(st.Keys), time.Since(m.began).Seconds())
+		m.printf("Next: run `troupe import check` to compare the data, then `troupe import switch` to move writes to " +
+			"the cluster.")
 	}
 	return err
 }
@@ -206,7 +224,8 @@ func timeLeft(began time.Time, done, total int64) string {
 	if done == 0 || done >= total || time.Since(began) < time.Second {
 		return ""
 	}
-	return " About " + formatDuration(time.Duration(float64(time.Since(began))*float64(total-done)/float64(done))) + " left."
+	return " About " + formatDuration(time.Duration(float64(time.Since(began))*float64(total-done)/float64(done))) +
+		" left."
 }
 
 func describeImport(st *upstream.Status) string {
@@ -215,7 +234,9 @@ func describeImport(st *upstream.Status) string {
 	case st.Phase == upstream.None:
 		return "No import is in progress."
 	case st.Phase == upstream.Failed:
-		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe import stop`",
+		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain "+
+			"part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe "+
+			"import stop`",
 			from, st.Problem)
 	case st.Phase == upstream.Connecting && st.Verified > 0:
 		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, formatCount(st.Verified))
@@ -224,9 +245,11 @@ func describeImport(st *upstream.Status) string {
 	case st.Phase == upstream.Connecting:
 		return "Waiting for the snapshot from " + from + "."
 	case st.Phase == upstream.Following:
-		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.", from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
+		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.",
+			from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
 	}
-	return fmt.Sprintf("Copying from %s: %s of %s keys.", from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
+	return fmt.Sprintf("Copying from %s: %s of %s keys.",
+		from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
 }
 
 func (m *importRun) status() error {
@@ -268,7 +291,8 @@ func (m *importRun) check() error {
 		return fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  %s",
 			formatCount(c.Differences), strings.Join(c.Examples, "\n  "))
 	case c.Differences > 0:
-		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s", formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
+		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s",
+			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
 	}
 	m.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
 	return nil
@@ -283,7 +307,8 @@ func (m *importRun) switchOver() error {
 		st, err = m.call("SWITCH")
 	}
 	if err == nil {
-		m.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its clients at the cluster now.", math.Ceil(st.PauseMillis), st.Source.Address)
+		m.printf("Switched. Writes were paused for %.0f ms. The cluster has every write that %s accepted; point its "+
+			"clients at the cluster now.", math.Ceil(st.PauseMillis), st.Source.Address)
 		m.printf("%s", st.Note)
 	}
 	return err

@@ -55,7 +55,8 @@ func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 	if st.Applied > 0 {
 		what += " and " + formatCount(st.Applied) + " commands"
 	}
-	m.printf("%s", strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", what, time.Since(m.began).Seconds(), st.Note)))
+	m.printf("%s",
+		strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", what, time.Since(m.began).Seconds(), st.Note)))
 	return nil
 }
 
@@ -112,7 +113,8 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 	if entries, err := os.ReadDir(manifest); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
 		if len(entries) != 1 {
-			return nil, fmt.Errorf("%s is not an appendonlydir with exactly one manifest; specify a file in it", manifest)
+			return nil,
+				fmt.Errorf("%s is not an appendonlydir with exactly one manifest; specify a file in it", manifest)
 		}
 		manifest = filepath.Join(manifest, entries[0].Name())
 	}

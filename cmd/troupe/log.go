@@ -71,7 +71,8 @@ type logLines struct{ slog.Handler }
 
 func (l logLines) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
-		if err := l.Handle(context.Background(), slog.NewRecord(time.Now(), slog.LevelInfo, strings.TrimSpace(line), 0)); err != nil {
+		if err := l.Handle(context.Background(),
+			slog.NewRecord(time.Now(), slog.LevelInfo, strings.TrimSpace(line), 0)); err != nil {
 			return 0, err
 		}
 	}

@@ -60,7 +60,8 @@ func rootCommand() *cobra.Command {
 	cmd.Flags().SetNormalizeFunc(node.Flags().GetNormalizeFunc())
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "print the version")
-	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(), importCommand(),
+	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(),
+		importCommand(),
 		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if err := fromEnvironment(c.Flags()); err != nil {

@@ -28,38 +28,61 @@ type memberFlags struct {
 }
 
 func (m *memberFlags) add(f *pflag.FlagSet) {
-	f.StringSliceVar(&m.Join, "join", nil, "comma-separated `addresses` of nodes to join\neach is host or host:gossip-port. All addresses of a host are retried until one responds. Without a port, both this node's gossip port and 7946 are tried. By default the node joins other nodes on this machine")
-	f.IntVar(&m.Expect, "bootstrap-expect", 0, "bootstrap a cluster once `n` nodes are present\nall of them need the same --join and n; 0 waits for an existing cluster")
-	f.StringVar(&m.Dir, "dir", "", "`directory` for data and cluster state\nboth survive restarts and crashes; without it they last only as long as the process")
+	f.StringSliceVar(&m.Join, "join", nil,
+		"comma-separated `addresses` of nodes to join\neach is host or host:gossip-port. All addresses of a host are "+
+			"retried until one responds. Without a port, both this node's gossip port and 7946 are tried. By default "+
+			"the node joins other nodes on this machine")
+	f.IntVar(&m.Expect, "bootstrap-expect", 0, "bootstrap a cluster once `n` nodes are present\n"+
+		"all of them need the same --join and n; 0 waits for an existing cluster")
+	f.StringVar(&m.Dir, "dir", "", "`directory` for data and cluster state\nboth survive restarts and crashes; "+
+		"without it they last only as long as the process")
 	f.StringVar(&m.Cluster, "cluster", "troupe", "cluster `name`; nodes with a different cluster name are ignored")
 	f.StringVar(&m.Name, "name", "", "`name` of this node (default: its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
-	f.IntVar(&m.shards, "shards", server.DefaultShards, "`number` of shards in a new cluster, 1 to 1024; it cannot be changed later\nat most this many nodes can serve keys. With --bootstrap-expect, the default is at least four per node")
-	f.IntVar(&m.ReplicationFactor, "replication-factor", 0, fmt.Sprintf("`number` of nodes that store each key in a new cluster, including the primary, 1 to %d (default: %d)\nCONFIG SET replication-factor changes it later", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
-	f.BoolVar(&m.Witness, "witness", false, "vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of either node. A witness uses about 15 MB and forwards client commands like any other node")
+	f.IntVar(&m.shards, "shards", server.DefaultShards,
+		"`number` of shards in a new cluster, 1 to 1024; it cannot be changed later\n"+
+			"at most this many nodes can serve keys. With --bootstrap-expect, the default is at least four per node")
+	f.IntVar(&m.ReplicationFactor, "replication-factor", 0,
+		fmt.Sprintf("`number` of nodes that store each key in a new cluster, including the primary, 1 to %d "+
+			"(default: %d)\nCONFIG SET replication-factor changes it later", topology.MaxReplicationFactor,
+			topology.DefaultReplicationFactor))
+	f.BoolVar(&m.Witness, "witness", false,
+		"vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of "+
+			"either node. A witness uses about 15 MB and forwards client commands like any other node")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
-	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "replication-factor", "witness", "isolated")
+	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards",
+		"replication-factor", "witness", "isolated")
 
-	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\nused by both nodes and clients; the default is the first --bind address")
+	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\n"+
+		"used by both nodes and clients; the default is the first --bind address")
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` for gossip, UDP and TCP (default: --port + 1567, so 7946)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` for control messages (default: --port + 2230, so 8609)")
 	f.IntVar(&m.PeerPort, "peer-port", 0, "`port` for data between nodes (default: --port + 2350, so 8729)")
 	setSection(f, "Node-to-node addresses", "advertise", "gossip-port", "actor-port", "peer-port")
 
-	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret shared by all nodes of the cluster\nit must be accessible only to its owner. The default is ~/.troupe/cluster.secret, which is created on first use, or cluster.secret in --dir if there is no writable home directory")
+	f.StringVar(&m.secretFile, "cluster-secret-file", "",
+		"`file` with the secret shared by all nodes of the cluster\n"+
+			"it must be accessible only to its owner. The default is ~/.troupe/cluster.secret, which is created on "+
+			"first use, or cluster.secret in --dir if there is no writable home directory")
 	f.StringVar(&m.secret, "cluster-secret", "", "cluster `secret`, instead of a file; at least 16 characters, "+
 		"such as the output of openssl rand -base64 32")
 	setSection(f, "Node-to-node authentication", "cluster-secret-file", "cluster-secret")
 
-	f.StringVar(&m.cert, "tls-cert", "", "PEM `file` with this node's certificate; it must cover --advertise and, if that is a name, its IP address")
+	f.StringVar(&m.cert, "tls-cert", "",
+		"PEM `file` with this node's certificate; it must cover --advertise and, if that is a name, its IP address")
 	f.StringVar(&m.key, "tls-key", "", "PEM `file` with the certificate's private key")
-	f.StringVar(&m.ca, "tls-ca", "", "PEM `file` with the CA that signed all node certificates; the TLS files are reloaded when they change")
-	f.StringVar(&m.tlsName, "tls-name", "", "`name` to verify in node certificates instead of each node's address\nuse it when addresses change, as with Kubernetes pods")
-	f.BoolVar(&m.insecure, "insecure", false, "do not encrypt traffic between nodes\nnodes still authenticate with the cluster secret. Use it only on a network where the traffic cannot be read or modified")
+	f.StringVar(&m.ca, "tls-ca", "",
+		"PEM `file` with the CA that signed all node certificates; the TLS files are reloaded when they change")
+	f.StringVar(&m.tlsName, "tls-name", "", "`name` to verify in node certificates instead of each node's address\n"+
+		"use it when addresses change, as with Kubernetes pods")
+	f.BoolVar(&m.insecure, "insecure", false,
+		"do not encrypt traffic between nodes\nnodes still authenticate with the cluster secret. Use it only on a "+
+			"network where the traffic cannot be read or modified")
 	setSection(f, "Node-to-node TLS", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
-var errTLSRequired = errors.New("nodes that communicate over a network need --tls-cert, --tls-key and --tls-ca, or --tls-dir with a directory created by `troupe cert`; on a trusted network, pass --insecure instead")
+var errTLSRequired = errors.New("nodes that communicate over a network need --tls-cert, --tls-key and --tls-ca, or " +
+	"--tls-dir with a directory created by `troupe cert`; on a trusted network, pass --insecure instead")
 
 // apply builds the node's cluster configuration from the flags.
 func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
@@ -90,7 +113,8 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	ip := net.ParseIP(c.Host)
 	if ip != nil && ip.IsUnspecified() {
 		if len(c.Join) > 0 {
-			return fmt.Errorf("--bind %s: also set --advertise to the address at which other nodes can reach this node", cfg.Bind)
+			return fmt.Errorf("--bind %s: also set --advertise to the address at which other nodes can reach this node",
+				cfg.Bind)
 		}
 		// Accept clients from anywhere, but nodes only from this machine.
 		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1)

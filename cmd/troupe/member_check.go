@@ -29,7 +29,8 @@ func (m *memberFlags) checkIsolated() error {
 // check rejects invalid values and combinations of flags.
 func (m *memberFlags) check() error {
 	if m.ReplicationFactor < 0 || m.ReplicationFactor > topology.MaxReplicationFactor {
-		return fmt.Errorf("--replication-factor %d: must be between 1 and %d", m.ReplicationFactor, topology.MaxReplicationFactor)
+		return fmt.Errorf("--replication-factor %d: must be between 1 and %d",
+			m.ReplicationFactor, topology.MaxReplicationFactor)
 	}
 	for _, n := range []struct{ flag, name string }{{"name", m.Name}, {"cluster", m.Cluster}, {"zone", m.Zone}} {
 		if n.name != "" && !membership.IsValidName(n.name) {

@@ -45,12 +45,13 @@ func TestStartupProgress(t *testing.T) {
 // Invalid flags and combinations are rejected with a specific message.
 func TestNodeFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--bootstrap-expect 3":                                 "--bootstrap-expect requires --join",
-		"--isolated --join 10.0.0.1":                           "--isolated cannot be combined with --join",
-		"--gossip-port 70000":                                  "--gossip-port 70000: must be between 1 and 65535",
-		"--bind 0.0.0.0 --join 10.0.0.1":                       "set --advertise",
-		"--bind 203.0.113.1":                                   "--bind 203.0.113.1: not an address of this machine",
-		"--bind nosuchhost.invalid":                            "--bind nosuchhost.invalid: cannot resolve this host name",
+		"--bootstrap-expect 3":           "--bootstrap-expect requires --join",
+		"--isolated --join 10.0.0.1":     "--isolated cannot be combined with --join",
+		"--gossip-port 70000":            "--gossip-port 70000: must be between 1 and 65535",
+		"--bind 0.0.0.0 --join 10.0.0.1": "set --advertise",
+		"--bind 203.0.113.1":             "--bind 203.0.113.1: not an address of this machine",
+		"--bind nosuchhost.invalid": "--bind nosuchhost.invalid: cannot resolve this " +
+			"host name",
 		"--bind 127.0.0.1,192.0.2.1":                           "--bind 192.0.2.1: not an address of this machine",
 		"--advertise 192.0.2.1":                                "need --tls-cert",
 		"--cluster-secret short":                               "--cluster-secret: the cluster secret must be 16 to",
@@ -66,7 +67,8 @@ func TestNodeFlags(t *testing.T) {
 		"--port 0 --insecure --advertise 192.0.2.1":            "192.0.2.1 is not an address of this machine",
 		"--port 0 --join 127.0.0.1 --peer-port " + usedPort(t): "choose another port with --peer-port",
 	} {
-		if out, err := runCommand(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
+		if out, err := runCommand(t.Context(), strings.Fields("node "+args)...); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q\n%s", args, err, want, out)
 		}
 	}
@@ -86,7 +88,9 @@ func usedPort(t *testing.T) string {
 // Every cluster flag can be set from the environment.
 func TestClusterFlagsFromEnvironment(t *testing.T) {
 	cmd := nodeCommand()
-	for _, flag := range []string{"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca"} {
+	for _, flag := range []string{
+		"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca",
+	} {
 		t.Setenv(envName(flag), "x-"+flag)
 	}
 	t.Setenv("TROUPE_JOIN", "a:1,b")
@@ -102,7 +106,8 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 		t.Errorf("--join is %s", got)
 	}
 	for flag, want := range map[string]string{
-		"cluster": "x-cluster", "tls-ca": "x-tls-ca", "bootstrap-expect": "77", "shards": "77", "peer-port": "77", "isolated": "true",
+		"cluster": "x-cluster", "tls-ca": "x-tls-ca", "bootstrap-expect": "77", "shards": "77", "peer-port": "77",
+		"isolated": "true",
 	} {
 		if got := cmd.Flags().Lookup(flag).Value.String(); got != want {
 			t.Errorf("--%s is %s", flag, got)
@@ -119,7 +124,8 @@ func TestJoinCanBeStopped(t *testing.T) {
 	ended := make(chan error, 1)
 	cfg := server.DefaultConfig()
 	go func() {
-		ended <- runCommandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", usedPort(t)), "--cluster", t.Name())
+		ended <- runCommandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", usedPort(t)),
+			"--cluster", t.Name())
 	}()
 	out.await(t, "Starting: ")
 	cancel()

@@ -25,33 +25,72 @@ import (
 	"github.com/troupedb/troupe/gateway/memory"
 )
 
-const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off its data to the\nother nodes. The last node saves the data to dump.rdb instead, which is loaded when a new cluster is bootstrapped\nin that directory. A second Ctrl-C exits immediately.\n\nNodes started by the same user on one machine form a cluster automatically, without any flags. Nodes authenticate\neach other with a shared cluster secret, by default the one in ~/.troupe/cluster.secret. Across a network, they\njoin only the addresses in --join, and they encrypt their traffic. In this example, three nodes on separate machines\nbootstrap a cluster as soon as all of them are running:\n\n    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once\n    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3\n    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe\n    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1\n\nTo add a node later, start it with --join but without --bootstrap-expect. Any node serves any key, and\n`troupe cluster status` shows the cluster's health. A majority of the voters (at most five nodes vote) must be up.\nWith --dir, a cluster whose nodes were all stopped or killed recovers automatically with all its keys, in whatever\norder the nodes start. Without --dir, they bootstrap a new cluster.\n\nFILE is a redis.conf. The node reports each directive that has no effect, and refuses to start if one would be\nunsafe to ignore. Every flag below is also a directive, and every CONFIG GET setting is also a flag. With a file,\nthe node uses dir as its working directory and ignores SIGHUP.\n\nFlags can also be set as environment variables, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags override\nvariables, and variables override the file."
+const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off " +
+	"its data to the\nother nodes. The last node saves the data to dump.rdb instead, which is loaded when a new " +
+	"cluster is bootstrapped\nin that directory. A second Ctrl-C exits immediately.\n\n" +
+	"Nodes started by the same user on one machine form a cluster automatically, without any flags. Nodes " +
+	"authenticate\neach other with a shared cluster secret, by default the one in ~/.troupe/cluster.secret. Across a " +
+	"network, they\njoin only the addresses in --join, and they encrypt their traffic. In this example, three nodes " +
+	"on separate machines\nbootstrap a cluster as soon as all of them are running:\n\n" +
+	"    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once\n    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3\n" +
+	"    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe\n" +
+	"    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1\n\n" +
+	"To add a node later, start it with --join but without --bootstrap-expect. Any node serves any key, and\n" +
+	"`troupe cluster status` shows the cluster's health. A majority of the voters (at most five nodes vote) must be " +
+	"up.\nWith --dir, a cluster whose nodes were all stopped or killed recovers automatically with all its keys, in " +
+	"whatever\norder the nodes start. Without --dir, they bootstrap a new cluster.\n\n" +
+	"FILE is a redis.conf. The node reports each directive that has no effect, and refuses to start if one would be\n" +
+	"unsafe to ignore. Every flag below is also a directive, and every CONFIG GET setting is also a flag. With a " +
+	"file,\nthe node uses dir as its working directory and ignores SIGHUP.\n\n" +
+	"Flags can also be set as environment variables, such as TROUPE_GOSSIP_PORT for --gossip-port. Flags override\n" +
+	"variables, and variables override the file."
 
 func nodeCommand() *cobra.Command {
 	cfg := server.DefaultConfig()
 	cfg.Settings = map[string]string{}
 	n := &nodeOptions{cfg: &cfg, appendOnly: true}
-	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run}
+	cmd := &cobra.Command{
+		Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run,
+	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nif the default is in use, the node takes the next free port. The defaults of the other ports are derived from this one")
-	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients (default: --port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
+	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nif the default is in use, the node takes "+
+		"the next free port. The defaults of the other ports are derived from this one")
+	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients "+
+		"(default: --port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "also put --port in cluster mode (`yes|no`)")
-	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nseparate several with commas or spaces. 0.0.0.0 means all interfaces, and a leading - marks an address as optional")
+	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nseparate several with commas or spaces. "+
+		"0.0.0.0 means all interfaces, and a leading - marks an address as optional")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must send with AUTH")
 	f.IntVar(&cfg.MaxClients, "maxclients", cfg.MaxClients, "maximum `number` of clients")
-	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory, "memory limit for this node's data in `bytes`, such as 2gb\n0 means no limit. The default is at most 70% of the container's memory limit, or 0 if there is none. CONFIG SET changes it on all nodes")
-	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "eviction `policy` at maxmemory\nnoeviction refuses writes. The others are allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random and volatile-ttl")
-	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
-	f.StringVar(&n.save, "save", config.DefaultSave, "save points for dump.rdb, as pairs of `seconds changes`\nthe file is in the working directory. The last node of a cluster also writes it on shutdown, and the node that bootstraps a cluster loads it. \"\" disables all of this. With --dir, save points apply only if this flag is set or --appendonly is no")
-	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` for the web console, /metrics, /health and /ready\nthe default is --port + 2742; 0 disables it")
-	f.StringVar(&n.level, "log-level", "warn", "log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
-	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
+	f.StringVar(&cfg.MaxMemory, "maxmemory", cfg.MaxMemory,
+		"memory limit for this node's data in `bytes`, such as 2gb\n"+
+			"0 means no limit. The default is at most 70% of the container's memory limit, or 0 if there is none. "+
+			"CONFIG SET changes it on all nodes")
+	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy,
+		"eviction `policy` at maxmemory\nnoeviction refuses writes. The others are allkeys-lru, allkeys-lfu, "+
+			"allkeys-random, volatile-lru, volatile-lfu, volatile-random and volatile-ttl")
+	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug,
+		"`who` may use DEBUG: no, yes, or local (clients on this machine)")
+	f.StringVar(&n.save, "save", config.DefaultSave,
+		"save points for dump.rdb, as pairs of `seconds changes`\n"+
+			"the file is in the working directory. The last node of a cluster also writes it on shutdown, and the "+
+			"node that bootstraps a cluster loads it. \"\" disables all of this. With --dir, save points apply only "+
+			"if this flag is set or --appendonly is no")
+	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort,
+		"`port` for the web console, /metrics, /health and /ready\nthe default is --port + 2742; 0 disables it")
+	f.StringVar(&n.level, "log-level", "warn",
+		"log `level`: debug, info or warn\nlogs go to standard error. CONFIG SET loglevel changes the level")
+	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients",
+		"enable-debug-command")
 	setSection(f, "Monitoring", "console-port", "log-level")
-	f.Var(&n.appendOnly, "appendonly", "log every change to disk, instead of only saving dump.rdb (`yes|no`)\nthe default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
-	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "fsync `policy` for the log: always, everysec or no (default: everysec)")
+	f.Var(&n.appendOnly, "appendonly", "log every change to disk, instead of only saving dump.rdb (`yes|no`)\n"+
+		"the default is yes with --dir and no otherwise. Without --dir, yes uses the working directory")
+	f.StringVar(&cfg.Dump.Sync, "appendfsync", "",
+		"fsync `policy` for the log: always, everysec or no (default: everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
-	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
+	addSettings(f, &cfg, "Clients", "unixsocket",
+		"`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
 		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (default: from the umask)")
 	addUserFlags(f, &cfg)
 	addTLSFlags(f, &cfg, &n.member)
@@ -88,7 +127,8 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 	}
 	var err error
 	if cfg.ContainerMemory, err = memory.ContainerLimit(); err != nil {
-		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory", "error", err)
+		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory",
+			"error", err)
 	}
 	// Event loops hold on to their Ps while they wait, so GOMAXPROCS is raised below by one per loop. This leaves the
 	// usual number for the rest of the program, including the garbage collector.
@@ -156,7 +196,8 @@ func restartReason(cfg *server.Config) string {
 	if cfg.Cluster.Witness {
 		return "All data nodes have stopped. This witness is waiting for new ones."
 	}
-	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining empty. No data was lost."
+	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining empty. No data " +
+		"was lost."
 }
 
 // printStarted prints the node's addresses, followed by the banner unless the node is a child of `troupe dev`.
@@ -242,7 +283,8 @@ func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
 		if !consoleAddr.IP.IsUnspecified() {
 			at = consoleAddr.IP.String()
 		}
-		fmt.Fprintf(w, "  Console:  %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
+		fmt.Fprintf(w, "  Console:  %s\n",
+			command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
 	}
 	if l.Port != 0 {
 		fmt.Fprintf(w, "  Bench:    %s\n", command(withProgramName(target.Troupe("bench --peer"))))
@@ -256,7 +298,8 @@ func printBanner(w io.Writer, g *server.Node, cfg *server.Config) {
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
 	if !target.Password && l.Remote && !byCertificate {
-		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG SET requirepass.")
+		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
+			"SET requirepass.")
 	}
 	stop := "Ctrl-C"
 	if g.Server.Config.Value("daemonize") == "yes" {

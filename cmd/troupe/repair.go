@@ -15,8 +15,11 @@ func repairCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Salvage data from a corrupt data directory",
-		Long:  "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. If you have no better\ncopy of the data, this command reports how much is unreadable and, after confirmation, discards that part. The corrupt\nfiles are kept under another name. The node must not be running.",
-		Args:  cobra.NoArgs,
+		Long: "A node with corrupt files in its --dir refuses to start, because keys would be missing or wrong. If " +
+			"you have no better\ncopy of the data, this command reports how much is unreadable and, after " +
+			"confirmation, discards that part. The corrupt\nfiles are kept under another name. The node must not be " +
+			"running.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dir == "" {
 				return errors.New("--dir is required; set it to the node's data directory")
@@ -42,7 +45,8 @@ func repairCommand() *cobra.Command {
 			if _, err := lifecycle.Repair(dir, false); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged. You can start the node again.\n", report.String())
+			fmt.Fprintf(c.OutOrStdout(), "%sThe remaining data was salvaged. You can start the node again.\n",
+				report.String())
 			return nil
 		},
 	}

@@ -25,7 +25,8 @@ func configureSnapshots(cfg *server.Config, dir, save string, given bool) error 
 		save = ""
 	}
 	if _, ok := config.ParseSavePoints(save); !ok {
-		return fmt.Errorf(`--save %s: expected pairs of seconds and changes, such as "300 100 60 10000", or "" for none`, terminal.Quote(save))
+		return fmt.Errorf(`--save %s: expected pairs of seconds and changes, such as "300 100 60 10000", or "" `+
+			`for none`, terminal.Quote(save))
 	}
 	cfg.Dump.Load = save != ""
 	if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
@@ -52,10 +53,12 @@ func describePersistence(cfg *server.Config) string {
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
 		return "persisted in " + cfg.Cluster.Dir
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
-		return "saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + ", which is loaded only if this node restarts alone. A crash loses later changes, " +
+		return "saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
+			", which is loaded only if this node restarts alone. A crash loses later changes, " +
 			"or this node's share of the keys in a multi-node cluster. Use --appendonly yes for durability"
 	case cfg.Dump.Save == "":
 		return "in memory only, lost when the last node stops; use --dir to persist it"
 	}
-	return "in memory, saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) + " when the last node stops; use --dir to survive crashes"
+	return "in memory, saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
+		" when the last node stops; use --dir to survive crashes"
 }

@@ -36,7 +36,8 @@ func TestKeysSurviveRestart(t *testing.T) {
 		return out.String()
 	}
 	run("--save", "60 1")
-	if said := run("--save", "60 1"); !strings.Contains(said, "Loaded 1 key from dump.rdb.") || !strings.Contains(said, "Saved 1 key to dump.rdb.") {
+	if said := run("--save", "60 1"); !strings.Contains(said, "Loaded 1 key from dump.rdb.") ||
+		!strings.Contains(said, "Saved 1 key to dump.rdb.") {
 		t.Error(said)
 	}
 	before, err := os.Stat(dumpName)

@@ -35,7 +35,8 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
-	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ", ports[0])
+	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ",
+		ports[0])
 	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
 	out.await(t, ", 1 node;")
 	if cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", member.Process.Pid)); err == nil {
@@ -106,7 +107,8 @@ search:
 func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	t.Parallel()
 	port, home := clientPortWithFreeDefaults(t), t.TempDir()
-	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
+	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1",
+		port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
 	expectReply(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
 		`"cluster_mode_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"peer_port":%d`,
@@ -119,7 +121,8 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	}
 	defer l.Close()
 	_, out = startProcess(t, home, "--isolated --port %d", taken)
-	out.await(t, fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
+	out.await(t,
+		fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
 	_, out = startProcess(t, home, "--isolated --port 65123")
 	out.await(t, "which is out of range")
 }

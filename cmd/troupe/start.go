@@ -99,10 +99,13 @@ func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
 	at, ok := config.LogLevel(strings.ToLower(n.level))
 	if !ok {
-		return fmt.Errorf("--log-level %s: expected debug, info or warn, or a Redis level: verbose, notice or warning", terminal.Quote(n.level))
+		return fmt.Errorf("--log-level %s: expected debug, info or warn, or a Redis level: verbose, notice or warning",
+			terminal.Quote(n.level))
 	}
 	if cfg.Settings["replicaof"] != "" {
-		return fmt.Errorf("--replicaof %s is not supported, because every start would replace all keys in the cluster; use `troupe import` to replicate from Redis, or --join to add this node to a cluster", cfg.Settings["replicaof"])
+		return fmt.Errorf("--replicaof %s is not supported, because every start would replace all keys in the "+
+			"cluster; use `troupe import` to replicate from Redis, or --join to add this node to a cluster",
+			cfg.Settings["replicaof"])
 	}
 	cfg.Level = new(slog.LevelVar)
 	cfg.Level.Set(at)

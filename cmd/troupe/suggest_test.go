@@ -104,8 +104,10 @@ func TestSuggestedCommands(t *testing.T) {
 	var outs [3]*buffer
 	var stops [3]func()
 	for i := range outs {
-		outs[i], stops[i] = background(t, "--name n%d --tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port 0 "+
-			"--requirepass %s --shards 3 --cluster suggestions --join 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 3",
+		outs[i], stops[i] = background(t,
+			"--name n%d --tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port 0 "+
+				"--requirepass %s --shards 3 --cluster suggestions --join 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d "+
+				"--bootstrap-expect 3",
 			i+1, ports[i], ports[3+i], suggestPassword, ports[3], ports[4], ports[5])
 	}
 	for _, out := range outs {
@@ -118,7 +120,9 @@ func TestSuggestedCommands(t *testing.T) {
 		t.Fatalf("%s: %s%v", connect, out, err)
 	}
 	pasteFrom(t, connect+" SENTINEL MONITOR name 127.0.0.1 1 1", "troupe cluster status", "n3")
-	target := suggest.Target{Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client")}
+	target := suggest.Target{
+		Host: "127.0.0.1", Port: ports[0], Password: true, TLS: true, Files: filesIn("troupe-tls/client"),
+	}
 
 	source := redistest.Start(t, "--repl-diskless-sync-delay", "0")
 	awaitOutput(t, status, "Any one node can fail")
@@ -132,7 +136,8 @@ func TestSuggestedCommands(t *testing.T) {
 	if out, err := paste(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
+	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s",
+		"drain n2", "SHARD", "0",
 		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
 		"HOST:PORT", fmt.Sprint("127.0.0.1:", ports[6]), "old:6379", fmt.Sprint("127.0.0.1:", ports[6]),
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
@@ -170,7 +175,9 @@ func awaitOutput(t *testing.T, line, want string) {
 }
 
 // notApplicable matches the errors with which the cluster declines a valid command because of its current state.
-var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|no import is in progress|cannot accept shards|fewer in-sync replicas|already moving|cluster is not empty|No import is in progress|no data loss has this ID")
+var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|no import is in progress|cannot " +
+	"accept shards|fewer in-sync replicas|already moving|cluster is not empty|No import is in progress|no data loss " +
+	"has this ID")
 
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
@@ -233,7 +240,8 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 	})
 	var addExamples func(*cobra.Command)
 	addExamples = func(cmd *cobra.Command) {
-		for _, match := range regexp.MustCompile(`(?m)^ +(troupe [^#\n]*)`).FindAllStringSubmatch(cmd.Long+"\n"+cmd.Example, -1) {
+		for _, match := range regexp.MustCompile(`(?m)^ +(troupe [^#\n]*)`).FindAllStringSubmatch(cmd.Long+"\n"+
+			cmd.Example, -1) {
 			found[strings.TrimSpace(match[1])] = true
 		}
 		for _, sub := range cmd.Commands() {
@@ -248,4 +256,6 @@ func suggestionsInSource(t *testing.T) (commands, actions []string) {
 }
 
 // actionArguments holds the arguments that findings append to their actions at run time.
-var actionArguments = map[string]string{"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}
+var actionArguments = map[string]string{
+	"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1",
+}

@@ -12,7 +12,8 @@ import (
 // Text is wrapped between words for a terminal, and left unchanged for a file.
 func TestWrapForTerminal(t *testing.T) {
 	const columns = 40
-	text := formatError(errors.New("--port 6379: this port is already in use; choose another port, or omit --port to use the next free one"))
+	text := formatError(errors.New("--port 6379: this port is already in use; choose another port, or omit --port to " +
+		"use the next free one"))
 	tty, written := terminaltest.Open(t, columns)
 	broken := wrapForTerminal(text, terminal.NewScreen(tty))
 	if written() != "" || strings.Join(strings.Fields(broken), " ") != strings.TrimSpace(text) {

@@ -18,11 +18,15 @@ import (
 // addTLSFlags adds a node's flags for client TLS.
 func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 	const heading = "Client TLS"
-	f.StringVar(&m.tlsDir, "tls-dir", "", "`directory` created by 'troupe cert' for this node\nit provides all certificates and keys, including those for node-to-node traffic. Without --tls-port, --port uses TLS")
+	f.StringVar(&m.tlsDir, "tls-dir", "",
+		"`directory` created by 'troupe cert' for this node\nit provides all certificates and keys, including those "+
+			"for node-to-node traffic. Without --tls-port, --port uses TLS")
 	setSection(f, heading, "tls-dir")
 	addSettings(f, cfg, heading,
-		"tls-port", "`port` for TLS clients\nthe console then uses HTTPS. Add --port 0 to disable plaintext connections",
-		"tls-cert-file", "PEM `file` with the certificate presented to clients; the TLS files are reloaded when they change",
+		"tls-port",
+		"`port` for TLS clients\nthe console then uses HTTPS. Add --port 0 to disable plaintext connections",
+		"tls-cert-file",
+		"PEM `file` with the certificate presented to clients; the TLS files are reloaded when they change",
 		"tls-key-file", "PEM `file` with the certificate's private key",
 		"tls-ca-cert-file", "PEM `file` with the CAs that sign client certificates",
 		"tls-auth-clients", "client certificate `mode`: yes (required), no or optional (default: yes)",
@@ -36,17 +40,21 @@ func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	if m.tlsDir == "" {
 		if strings.EqualFold(cfg.Settings["tls-cluster"], "yes") && m.cert == "" {
-			m.cert, m.key, m.ca = cfg.Settings["tls-cert-file"], cfg.Settings["tls-key-file"], cfg.Settings["tls-ca-cert-file"]
+			m.cert, m.key, m.ca =
+				cfg.Settings["tls-cert-file"], cfg.Settings["tls-key-file"], cfg.Settings["tls-ca-cert-file"]
 		}
 		return nil
 	}
 	in := func(name string) string { return filepath.Join(m.tlsDir, name) }
 	_, err := os.Stat(in(nodeauth.FileName))
 	if err != nil {
-		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node", m.tlsDir, nodeauth.FileName, errors.Unwrap(err))
+		return fmt.Errorf("--tls-dir %s: %s: %w; use the directory that `troupe cert` created for this node",
+			m.tlsDir, nodeauth.FileName, errors.Unwrap(err))
 	}
 	m.cert, m.key, m.ca = cmp.Or(m.cert, in(certFile)), cmp.Or(m.key, in(keyFile)), cmp.Or(m.ca, in(caFile))
-	for name, file := range map[string]string{"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile} {
+	for name, file := range map[string]string{
+		"tls-cert-file": certFile, "tls-key-file": keyFile, "tls-ca-cert-file": clientCAFile,
+	} {
 		err = cmp.Or(err, settingFlag{cfg, name}.Set(cmp.Or(cfg.Settings[name], in(file))))
 	}
 	cfg.TLSOnly = cmp.Or(cfg.Settings["tls-port"], "0") == "0"
@@ -60,7 +68,8 @@ type clientTLS struct {
 }
 
 func (c *clientTLS) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.dir, "tls-dir", "", "client `directory` created by 'troupe cert', instead of --tls, --cacert, --cert and --key")
+	f.StringVar(&c.dir, "tls-dir", "",
+		"client `directory` created by 'troupe cert', instead of --tls, --cacert, --cert and --key")
 	f.BoolVar(&c.on, "tls", false, "connect with TLS")
 	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the CA of the node's certificate (default: the system's CAs)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with the client certificate")

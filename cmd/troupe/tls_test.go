@@ -77,19 +77,24 @@ func TestEncryptedCluster(t *testing.T) {
 	ports := findPorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
-		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2", ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
+		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d "+
+			"--cluster-mode-port %d --cluster encrypted --join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2",
+			ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
 		outs = append(outs, out)
 	}
 	for _, out := range outs {
 		out.await(t, "(TLS) with 16 shards")
 	}
-	expectOutput(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
+	expectOutput(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client",
+		ports[0])
 	expectOutput(t, "requires TLS", "cluster status --port %d", ports[0])
 	expectOutput(t, "requires TLS", "cluster status --port %d", ports[6])
 	expectOutput(t, "is not trusted", "cluster status --port %d --tls", ports[0])
 
 	config, _ := clientTLS{dir: "troupe-tls/client"}.config()
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: testTimeout})
+	c := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: testTimeout,
+	})
 	defer c.Close()
 	large := strings.Repeat("0123456789", 200_000)
 	for _, key := range []string{"a", "b", "c"} {
@@ -100,14 +105,16 @@ func TestEncryptedCluster(t *testing.T) {
 	node := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
 	expectReply(t, node, "WAIT 1 0", "1") // replication also works over TLS
 	expectReply(t, node, "ACL SETUSER app on >p +@read", "OK")
-	expectOutput(t, "log in as another user with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
+	expectOutput(t, "log in as another user with --user",
+		"cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
 
 	anonymous := &tls.Config{RootCAs: config.RootCAs}
 	for _, c := range []struct {
 		config *tls.Config
 		path   string
 		want   int
-	}{{anonymous, "health", http.StatusOK}, {anonymous, "view", http.StatusForbidden}, {config, "view", http.StatusOK}} {
+	}{{anonymous, "health", http.StatusOK}, {anonymous, "view", http.StatusForbidden},
+		{config, "view", http.StatusOK}} {
 		browser := http.Client{Transport: &http.Transport{TLSClientConfig: c.config, DisableKeepAlives: true}}
 		r, err := browser.Get(fmt.Sprintf("https://127.0.0.1:%d/%s", ports[4], c.path))
 		if err != nil || r.Body.Close() != nil || r.StatusCode != c.want {
@@ -122,7 +129,8 @@ func TestTLSDirectives(t *testing.T) {
 	expectOutput(t, "Keep a/authority", "cert --out a")
 	expectOutput(t, "Keep b/authority", "cert --out b")
 	ports := findPorts(t, 2)
-	flags := fmt.Sprintf("--isolated --cluster-enabled yes --console-port 0 --port %d --tls-port %d", ports[0], ports[1])
+	flags := fmt.Sprintf("--isolated --cluster-enabled yes --console-port 0 --port %d --tls-port %d",
+		ports[0], ports[1])
 	expectOutput(t, "--tls-cert-file: this file is required for TLS", "node %s", flags)
 	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
 	expectOutput(t, "or set tls-auth-clients to no", "node %s", flags)
@@ -140,12 +148,14 @@ func TestTLSDirectives(t *testing.T) {
 	expectReply(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
 	expectReply(t, anonymous, "PING", "PONG")
 	expectReply(t, stranger, "PING", refused)
-	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1", "tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
+	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
+		"tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
 		expectReply(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
 	}
 	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
 	before, err := old.dial()
-	if err != nil || before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
+	if err != nil ||
+		before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
 		t.Fatalf("the configured cipher was not used: %v", err)
 	}
 	defer before.Close()
@@ -179,8 +189,10 @@ func TestTLSWithRedis(t *testing.T) {
 	dir, ports := t.TempDir(), findPorts(t, 2)
 	expectOutput(t, "Keep", "cert --out %s", dir)
 	dir += "/127.0.0.1"
-	files := fmt.Sprintf("--tls-cert-file %[1]s/cert.pem --tls-key-file %[1]s/key.pem --tls-ca-cert-file %[1]s/ca.pem --tls-replication yes", dir)
-	target.StartRedis(t, strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
+	files := fmt.Sprintf("--tls-cert-file %[1]s/cert.pem --tls-key-file %[1]s/key.pem --tls-ca-cert-file "+
+		"%[1]s/ca.pem --tls-replication yes", dir)
+	target.StartRedis(t,
+		strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
 	out, _ := background(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
 	out.await(t, "Ctrl-C")
 	theirs := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
@@ -213,7 +225,8 @@ func TestUnixSocket(t *testing.T) {
 	}
 	left.SetUnlinkOnClose(false)
 	left.Close()
-	out, stop := background(t, "--cluster socket%d --port 0 --unixsocket s --unixsocketperm 660 --enable-debug-command local", os.Getpid())
+	out, stop := background(t,
+		"--cluster socket%d --port 0 --unixsocket s --unixsocketperm 660 --enable-debug-command local", os.Getpid())
 	out.await(t, "listening on s with")
 	if info, err := os.Stat("s"); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("%v, %v", info, err)
@@ -241,10 +254,13 @@ func TestMultipleBindAddresses(t *testing.T) {
 		t.Skip("this system has only one loopback address")
 	}
 	ports := findPorts(t, 2)
-	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
+	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind "+
+		"127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
 	out.await(t, fmt.Sprintf("listening on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {
-		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node is listening"} {
+		for host, want := range map[string]string{
+			"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node is listening",
+		} {
 			expectReply(t, nodeClient{host: host, port: port}, "PING", want)
 		}
 	}

@@ -25,14 +25,18 @@ func topCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live cluster activity",
-		Long:  "Shows the cluster's health, the load on each node, and the most time-consuming commands and keys. It refreshes every second until Ctrl-C.\nThe web console, whose URL each node prints at startup, shows the same and more.",
-		Args:  cobra.NoArgs,
+		Long: "Shows the cluster's health, the load on each node, and the most time-consuming commands and keys. It " +
+			"refreshes every second until Ctrl-C.\nThe web console, whose URL each node prints at startup, shows the " +
+			"same and more.",
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			if _, err := node.status(); err != nil {
 				return err
 			}
-			t := top{statusView: statusView{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags())}}
+			t := top{statusView: statusView{
+				node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags()),
+			}}
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}
@@ -70,8 +74,10 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
 	var all stats.Sample
 	line := func(name string, m *stats.Sample, processors int) {
-		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[stats.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
-			formatBytes(float64(m.Values[stats.Memory])), 100*m.Values[stats.CPU]/float32(max(processors, 1)), m.Values[stats.Clients])
+		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n",
+			name, m.Values[stats.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
+			formatBytes(float64(m.Values[stats.Memory])), 100*m.Values[stats.CPU]/float32(max(processors, 1)),
+			m.Values[stats.Clients])
 	}
 	slices.SortFunc(nodes, func(a, b stats.Node) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
@@ -107,7 +113,8 @@ func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	var list []stats.Command
 	for name, c := range total {
 		if was := before[name]; c.Calls > was.Calls {
-			list = append(list, stats.Command{Name: name, Calls: c.Calls - was.Calls, Nanos: c.Nanos - min(was.Nanos, c.Nanos)})
+			list = append(list,
+				stats.Command{Name: name, Calls: c.Calls - was.Calls, Nanos: c.Nanos - min(was.Nanos, c.Nanos)})
 		}
 	}
 	slices.SortFunc(list, func(a, b stats.Command) int {
@@ -115,7 +122,8 @@ func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
 	})
 	fmt.Fprintln(w, "\nCOMMAND\tCALLS/S\tMEAN")
 	for _, c := range list[:min(len(list), topRows)] {
-		fmt.Fprintf(w, "%s\t%.0f\t%v\n", strings.ToUpper(c.Name), float64(c.Calls)/seconds, time.Duration(c.Nanos/c.Calls).Round(100*time.Nanosecond))
+		fmt.Fprintf(w, "%s\t%.0f\t%v\n", strings.ToUpper(c.Name), float64(c.Calls)/seconds,
+			time.Duration(c.Nanos/c.Calls).Round(100*time.Nanosecond))
 	}
 }
 

@@ -15,7 +15,9 @@ import (
 // sectionAnnotation holds the help section of a flag. Sections are shown in the order of the sections variable.
 const sectionAnnotation = "troupe_section"
 
-var sections = []string{"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Other"}
+var sections = []string{
+	"Clients", "Users", "Client TLS", "Data", "Cluster", "Node-to-node addresses", "Node-to-node TLS", "Other",
+}
 
 // setSection assigns flags to a help section.
 func setSection(f *pflag.FlagSet, name string, flags ...string) {
@@ -167,7 +169,8 @@ func flagLines(f *pflag.Flag, width int) string {
 
 // typeLabels maps pflag's type names to the placeholders shown in help.
 var typeLabels = map[string]string{
-	"int": "number", "uint": "number", "float": "number", "ints": "numbers", "string": "text", "strings": "list", "stringArray": "text", "duration": "time",
+	"int": "number", "uint": "number", "float": "number", "ints": "numbers", "string": "text", "strings": "list",
+	"stringArray": "text", "duration": "time",
 }
 
 func indented(lines []string) string {
@@ -199,7 +202,9 @@ var exampleLine = regexp.MustCompile(`(?m)^( +)troupe\b`)
 
 // expandExamples replaces troupe in example lines with the way this program was invoked.
 func expandExamples(text string) string {
-	return exampleLine.ReplaceAllStringFunc(text, func(s string) string { return strings.TrimSuffix(s, "troupe") + terminal.Program() })
+	return exampleLine.ReplaceAllStringFunc(text, func(s string) string {
+		return strings.TrimSuffix(s, "troupe") + terminal.Program()
+	})
 }
 
 // wrapForTerminal wraps text between words to the width of out. If out is not a terminal, it returns the text

@@ -21,7 +21,9 @@ func encodeAnnounced(a topology.Announced) *troupev1.CatalogAnnounced {
 func decodeAnnounced(e *troupev1.CatalogAnnounced) (a topology.Announced, ok bool) {
 	a = topology.Announced{
 		IP: string(e.GetIp()), Hostname: string(e.GetHostname()),
-		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetClusterModePort()), TLSPort: uint16(e.GetTlsPort()),
+		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetClusterModePort()),
+		TLSPort: uint16(e.GetTlsPort()),
 	}
-	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost && max(e.GetClientPort(), e.GetClusterModePort(), e.GetTlsPort()) <= math.MaxUint16
+	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost &&
+		max(e.GetClientPort(), e.GetClusterModePort(), e.GetTlsPort()) <= math.MaxUint16
 }

@@ -123,7 +123,8 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 		return refuse(Malformed)
 	}
 	m.Number, m.IncarnationID = 1, s.nextIncarnationID()
-	s.clusterID, s.clusterName, s.members, s.clusterVersion = id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
+	s.clusterID, s.clusterName, s.members, s.clusterVersion =
+		id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
 	s.shards = make([]shard, shards)
 	for i := range s.shards {
 		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].SinceEpoch = m.Number, 1, 1

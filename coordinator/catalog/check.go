@@ -42,9 +42,12 @@ func (s *State) checkMembers() error {
 			return fmt.Errorf("member %d: duplicate node ID or raft ID", m.Number)
 		case m.IncarnationID == 0 || incarnations[m.IncarnationID]:
 			return fmt.Errorf("member %d: missing or duplicate incarnation ID", m.Number)
-		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != topology.Down || s.ShardCount(m.Number) > 0):
-			return fmt.Errorf("member %d: in-sync version is in the future, or member is active without an incarnation", m.Number)
-		case m.livenessEpoch > s.epoch || len(m.pastIncarnations) > maxPastIncarnations || slices.Contains(m.pastIncarnations, m.Incarnation):
+		case m.inSyncVersion > s.applied ||
+			m.Incarnation == 0 && (m.State != topology.Down || s.ShardCount(m.Number) > 0):
+			return fmt.Errorf("member %d: in-sync version is in the future, or member is active without an incarnation",
+				m.Number)
+		case m.livenessEpoch > s.epoch || len(m.pastIncarnations) > maxPastIncarnations ||
+			slices.Contains(m.pastIncarnations, m.Incarnation):
 			return fmt.Errorf("member %d: invalid liveness epoch or past incarnations", m.Number)
 		}
 		ids[m.ID], raftIDs[m.RaftID], incarnations[m.IncarnationID] = true, true, true
@@ -72,7 +75,8 @@ func (s *State) checkReplicas() error {
 				continue
 			}
 			switch replica := s.ByNumber(c.Member); {
-			case ended || replica == nil || replica == m || replica.IncarnationID != c.IncarnationID || replica.Incarnation == 0 || replica.Witness ||
+			case ended || replica == nil || replica == m || replica.IncarnationID != c.IncarnationID ||
+				replica.Incarnation == 0 || replica.Witness ||
 				slices.Contains(m.InSync[:at], c):
 				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, c.Member)
 			}
@@ -92,7 +96,8 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: primary %d is a witness", i, p.Primary)
 		case p.Epoch == 0 || p.keys < 0 || p.LostKeys < 0:
 			return fmt.Errorf("shard %d: invalid epoch or key count", i)
-		case p.PromotedFrom != 0 && !p.FromSwitchover() && s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
+		case p.PromotedFrom != 0 && !p.FromSwitchover() &&
+			s.find(func(m *Member) bool { return m.IncarnationID == p.PromotedFrom }) != nil:
 			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, p.PromotedFrom)
 		case p.PreferredPrimary == p.Primary || p.PreferredPrimary != 0 && s.ByNumber(p.PreferredPrimary) == nil:
 			return fmt.Errorf("shard %d: invalid preferred primary %d", i, p.PreferredPrimary)

@@ -142,7 +142,8 @@ type memberState struct {
 // NewController returns a Controller for a leader whose term starts at now.
 func NewController(now int64) *Controller {
 	return &Controller{
-		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
+		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{},
+		issuedAt: map[string]int64{},
 	}
 }
 
@@ -192,7 +193,8 @@ func (c *Controller) observe(s *State, v View) {
 	trackSince(c.nonMemberSince, nonMember, v.Now)
 	maps.DeleteFunc(c.issuedAt, func(_ string, at int64) bool { return v.Now-at >= reproposeInterval })
 	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(b proposedMove) bool {
-		return v.Now-b.at >= reproposeInterval || s.shards[b.shard].Epoch != b.epoch || s.shards[b.shard].MoveTarget != 0
+		return v.Now-b.at >= reproposeInterval || s.shards[b.shard].Epoch != b.epoch ||
+			s.shards[b.shard].MoveTarget != 0
 	})
 }
 

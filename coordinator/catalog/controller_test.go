@@ -243,7 +243,8 @@ func TestMovesBegin(t *testing.T) {
 	apply(NewUp(s.ByID(id("c")), 0, 1))
 	apply(NewBalance(true))
 	apply(NewLeaving(id("a"), 1))
-	begin = at(15_000, "move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from member 1 to member 2: evacuate")
+	begin = at(15_000, "move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from "+
+		"member 1 to member 2: evacuate")
 	for _, a := range begin {
 		apply(a.(Propose).Entry)
 	}

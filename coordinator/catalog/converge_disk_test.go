@@ -79,7 +79,8 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				data = p.moved[now.SourceMoveID]
 			}
 			if data != w.written[i] {
-				w.t.Fatalf("shard %d opened on node %d with data %d, want %d: %+v, %+v", i, number, data, w.written[i], now, p.stored[i])
+				w.t.Fatalf("shard %d opened on node %d with data %d, want %d: %+v, %+v",
+					i, number, data, w.written[i], now, p.stored[i])
 			}
 			p.open[i] = now.Epoch
 			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)

@@ -74,7 +74,9 @@ func (w *clusterWorld) stalled(p *process) bool {
 }
 
 // replicateWrite sends a shard's data to the replicas that hold the shard.
-func (w *clusterWorld) replicateWrite(p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int) {
+func (w *clusterWorld) replicateWrite(
+	p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int,
+) {
 	for _, t := range p.links {
 		if !t.connected(w.now) {
 			continue
@@ -106,7 +108,8 @@ func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 		promoted := w.s.ByNumber(now.Primary)
 		for _, c := range promoted.InSync {
 			if to := w.processOf(c.Member); to != nil && now.Epoch != was.Epoch && now.ReplicatedOn(c.IncarnationID) {
-				(&replicaLink{to: to}).standby(promoted.IncarnationID).data[i] = to.replication.standby[now.PromotedFrom].get(i, &was)
+				(&replicaLink{to: to}).standby(
+					promoted.IncarnationID).data[i] = to.replication.standby[now.PromotedFrom].get(i, &was)
 				if p := w.processOf(promoted.Number); p != nil && p.links[c] != nil {
 					p.links[c].shards[i] = now.Epoch
 				}
@@ -131,7 +134,9 @@ func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
+		return int(a.IncarnationID) - int(b.IncarnationID)
+	}) {
 		t := p.links[at]
 		now := w.s.ByNumber(at.Member)
 		if now == nil || now.IncarnationID != at.IncarnationID {
@@ -202,7 +207,9 @@ func (w *clusterWorld) view() View {
 	return View{
 		Now: w.now, At: w.now, Raft: w.raft(), Loads: &w.loads,
 		Alive: func(member string) bool {
-			return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.m.ID == member && p.up && !p.removed && w.now >= p.pausedUntil })
+			return slices.ContainsFunc(w.nodes, func(p *process) bool {
+				return p.m.ID == member && p.up && !p.removed && w.now >= p.pausedUntil
+			})
 		},
 		LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			for _, p := range w.nodes {
@@ -222,9 +229,11 @@ func (w *clusterWorld) checkReplicas() {
 		at := w.s.Assignment(i)
 		primary := w.s.ByNumber(at.Primary)
 		for _, c := range primary.InSync {
-			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.ReplicatedOn(c.IncarnationID) {
+			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID &&
+				at.ReplicatedOn(c.IncarnationID) {
 				if data := to.replication.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
-					w.t.Fatalf("seed %d at %d: member %d is an in-sync replica of %d, but its shard %d has data %d, want %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
+					w.t.Fatalf("seed %d at %d: member %d is an in-sync replica of %d, but its shard %d has data %d, "+
+						"want %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
 			}
 		}

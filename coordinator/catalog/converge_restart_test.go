@@ -10,7 +10,8 @@ import (
 // runSwitchovers hands off a restarting process's shards, and returns shards to their preferred primaries, as the real
 // replication layer does.
 func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
-	if p.restartDeadline != 0 && (w.now > p.restartDeadline || w.s.ShardCount(m.Number) == 0 && m.Restarting) && w.hasQuorumWithout(p) {
+	if p.restartDeadline != 0 && (w.now > p.restartDeadline || w.s.ShardCount(m.Number) == 0 && m.Restarting) &&
+		w.hasQuorumWithout(p) {
 		if p.up = false; w.now > quietFrom {
 			w.restart(p)
 		}
@@ -34,10 +35,13 @@ func (w *clusterWorld) runSwitchovers(p *process, m *Member) {
 			own = append(own, i)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int {
+		return int(a.IncarnationID) - int(b.IncarnationID)
+	}) {
 		t := p.links[at]
 		present := func(i int) bool { return t.shards[i] == w.s.Assignment(i).Epoch }
-		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.connected(w.now) && !t.closing && !slices.ContainsFunc(own, func(i int) bool { return !present(i) }) && len(own) > 0 {
+		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.connected(w.now) &&
+			!t.closing && !slices.ContainsFunc(own, func(i int) bool { return !present(i) }) && len(own) > 0 {
 			w.switchover(p, m, t.to, own, true)
 			return
 		}

@@ -49,7 +49,9 @@ type process struct {
 }
 
 func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
-	w := &clusterWorld{t: t, rng: rand.New(rand.NewPCG(seed, 3)), s: New(), due: map[int64][]*Entry{}, moves: map[uint64]int64{}}
+	w := &clusterWorld{
+		t: t, rng: rand.New(rand.NewPCG(seed, 3)), s: New(), due: map[int64][]*Entry{}, moves: map[uint64]int64{},
+	}
 	w.seed, w.callbacks = seed, map[*Entry]func(Result){}
 	w.start()
 	shards := 1 + w.rng.IntN(40)
@@ -391,7 +393,8 @@ func (w *clusterWorld) restart(p *process) {
 	}
 	p.m.Incarnation++
 	p.up, p.since, p.m.Leaving = true, w.now, false
-	p.open, p.moved, p.replication, p.restartDeadline, p.sealed, p.switchoverTarget = map[int]uint64{}, map[uint64]int{}, newReplication(), 0, map[int]uint64{}, nil
+	p.open, p.moved, p.replication, p.restartDeadline, p.sealed, p.switchoverTarget =
+		map[int]uint64{}, map[uint64]int{}, newReplication(), 0, map[int]uint64{}, nil
 }
 
 var seeds = flag.Uint64("seeds", 30, "number of seeds that TestClusterConverges runs")
@@ -423,7 +426,8 @@ func TestClusterConverges(t *testing.T) {
 			}
 			w.tick()
 		}
-		acts, stored, failedOver, switchedOver = acts+w.actions, stored+w.fromDisk, failedOver+w.failedOver, switchedOver+w.switchedOver
+		acts, stored, failedOver, switchedOver = acts+w.actions, stored+w.fromDisk, failedOver+
+			w.failedOver, switchedOver+w.switchedOver
 		w.actions = 0
 		for w.now < 230_000 {
 			w.tick()
@@ -432,7 +436,8 @@ func TestClusterConverges(t *testing.T) {
 			return
 		}
 	}
-	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", acts, stored, failedOver, switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
+	if t.Logf("%d actions; shards opened: %d from disk, %d by failover, %d by switchover", acts, stored, failedOver,
+		switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
 		t.Error("the simulation did not exercise every path")
 	}
 }

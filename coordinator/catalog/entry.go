@@ -62,7 +62,8 @@ func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogSto
 // NewDown returns an entry that marks m down because its lease has expired.
 func NewDown(m *Member, term uint64, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Down{Down: &troupev1.CatalogDown{
-		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch, Keys: encodeKeys(keys),
+		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch,
+		Keys: encodeKeys(keys),
 	}}}
 }
 

@@ -33,7 +33,8 @@ func (v *View) responsive(m *Member) bool { return v.lastHeartbeat(m).Age <= max
 func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	best := s.stableCandidate(m, nil)
 	return func(replica *Member) bool {
-		return v.responsive(replica) && !s.mayHaveStopped(replica) && slices.Equal(s.promotionCost(m, replica), s.promotionCost(m, best))
+		return v.responsive(replica) && !s.mayHaveStopped(replica) &&
+			slices.Equal(s.promotionCost(m, replica), s.promotionCost(m, best))
 	}
 }
 
@@ -67,7 +68,10 @@ func failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
-			actions = append(actions, Propose{v.failoverEntry(s, m, promoted, false), fmt.Sprintf("promote member %d for member %d, incarnation %d", promoted.Number, m.Number, m.IncarnationID)})
+			actions = append(actions, Propose{
+				v.failoverEntry(s, m, promoted, false), fmt.Sprintf("promote member %d for member %d, incarnation %d",
+					promoted.Number, m.Number, m.IncarnationID),
+			})
 		}
 	}
 	return actions
@@ -84,6 +88,8 @@ func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 			others++
 		}
 	}
-	promoted, complete := s.PromotionCandidate(m, func(replica *Member) bool { return v.responsive(replica) && !s.mayHaveStopped(replica) })
+	promoted, complete := s.PromotionCandidate(m, func(replica *Member) bool {
+		return v.responsive(replica) && !s.mayHaveStopped(replica)
+	})
 	return promoted != nil && complete && others > 1
 }

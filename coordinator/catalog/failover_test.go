@@ -33,22 +33,34 @@ func TestFailoverActions(t *testing.T) {
 		{name: "no member is down", copies: "ab ac"},
 		{name: "a copy", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
 		{name: "two replicas", copies: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation 1"},
-		{name: "first replica is unresponsive", copies: "ab ac bc cb", down: "a", silent: "b", want: "promote member 3 for member 1, incarnation 1"},
-		{name: "only the unresponsive replica would have a surviving replica", copies: "ab ac bc", down: "a", silent: "b"},
-		{name: "ring order breaks a tie", copies: "ac ab", down: "a", want: "promote member 2 for member 1, incarnation 1"},
+		{name: "first replica is unresponsive", copies: "ab ac bc cb", down: "a", silent: "b",
+			want: "promote member 3 for member 1, incarnation 1"},
+		{name: "only the unresponsive replica would have a surviving replica", copies: "ab ac bc", down: "a",
+			silent: "b"},
+		{name: "ring order breaks a tie", copies: "ac ab", down: "a",
+			want: "promote member 2 for member 1, incarnation 1"},
 		{name: "both replicas are unresponsive", copies: "ab ac", down: "a", silent: "bc"},
-		{name: "first replica is also down", copies: "ab ac", down: "ab", want: "promote member 3 for member 1, incarnation 1"},
-		{name: "first replica is leaving", copies: "ab ac", down: "a", want: "promote member 3 for member 1, incarnation 1",
+		{name: "first replica is also down", copies: "ab ac", down: "ab",
+			want: "promote member 3 for member 1, incarnation 1"},
+		{name: "first replica is leaving", copies: "ab ac", down: "a",
+			want:   "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "only replica is leaving", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "only replica is restarting and has no shards", copies: "ab", down: "a", change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "only replica is restarting but still has a shard", copies: "ab", down: "a", want: "promote member 2 for member 1, incarnation 1",
+		{name: "only replica is restarting and has no shards", copies: "ab", down: "a", change: func(s *State) {
+			s.ByID(id("b")).Restarting = true
+		}},
+		{name: "only replica is restarting but still has a shard", copies: "ab", down: "a",
+			want:   "promote member 2 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
-		{name: "first replica is restarting and has no shards", copies: "ab ac bc", down: "a", want: "promote member 3 for member 1, incarnation 1",
+		{name: "first replica is restarting and has no shards", copies: "ab ac bc", down: "a",
+			want:   "promote member 3 for member 1, incarnation 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
-		{name: "replica lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].UnderReplicated = true }},
-		{name: "member without shards may have prepared transactions", copies: "bc", down: "b", want: "promote member 3 for member 2, incarnation 2"},
+		{name: "replica lacks a shard", copies: "ab", down: "a", change: func(s *State) {
+			s.shards[1].UnderReplicated = true
+		}},
+		{name: "member without shards may have prepared transactions", copies: "bc", down: "b",
+			want: "promote member 3 for member 2, incarnation 2"},
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, c.copies)
@@ -89,13 +101,15 @@ func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
-	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(),
+		[]topology.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != IneligibleTarget {
 		t.Errorf("delayed failover: %+v", r)
 	}
-	if err := s.removeMissingMembers(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil || s.shards[0].Primary != 2 {
+	if err := s.removeMissingMembers(func(m *Member) bool { return m.Number != 1 }, &Loads{}, 2); err != nil ||
+		s.shards[0].Primary != 2 {
 		t.Errorf("recovery with the candidate present left the shard on member %d: %v", s.shards[0].Primary, err)
 	}
 }
@@ -120,7 +134,9 @@ func TestRemoveSkipsStoppingReplica(t *testing.T) {
 func TestShouldFailOverIsolated(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	silent := ""
-	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1]) }}
+	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
+		return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1])
+	}}
 	failsOver := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
 	if failsOver() {
 		t.Error("failover without a replica")
@@ -144,7 +160,9 @@ func TestShouldFailOverIsolated(t *testing.T) {
 // TestWantedCopies: the setting is clamped to the supported range.
 func TestReplicationFactor(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
-	for value, want := range map[string]int{"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
+	for value, want := range map[string]int{
+		"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5,
+	} {
 		apply(NewSettings("replication-factor", value))
 		if got := s.ReplicationFactor(); got != want {
 			t.Errorf("setting %q gives a replication factor of %d", value, got)
@@ -160,7 +178,8 @@ func TestUnderReplicatedUntilMarked(t *testing.T) {
 	addReplicas(t, s, apply, "ab ac bc")
 	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	addReplicas(t, s, apply, "bd")
-	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
+	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) ||
+		!a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d should be surviving replicas: %+v", a)
 	}
 	apply(NewMarkReplicated(s.ByID(id("b")), []topology.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
@@ -185,7 +204,8 @@ func TestUnclaimedShards(t *testing.T) {
 			t.Fatalf("prerequisite %v, join result %+v", first, r)
 		}
 		AddStoredShards(join, []topology.StoredShard{found})
-		if r := apply(join); r.Refused == UnclaimedShards || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
+		if r := apply(join); r.Refused == UnclaimedShards ||
+			found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
 			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
 		}
 	}

@@ -17,7 +17,11 @@ import (
 // NewGracefulRestart returns an entry that records that m is about to stop and will return soon. With cancel set, the
 // entry ends the restart instead, because m is staying up after all or the cluster has stopped waiting for it.
 func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_GracefulRestart{GracefulRestart: &troupev1.CatalogGracefulRestart{Incarnation: m.incarnationRef().encode(), At: at, Expired: cancel}}}
+	return &Entry{
+		Change: &troupev1.CatalogEntry_GracefulRestart{GracefulRestart: &troupev1.CatalogGracefulRestart{
+			Incarnation: m.incarnationRef().encode(), At: at, Expired: cancel,
+		}},
+	}
 }
 
 // NewSwitchover returns an entry that transfers shards from m, which must have stopped serving them, to a replica that
@@ -25,7 +29,8 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 // if a shard's epoch or m's in-sync set has changed, so a NewReplicaDrop invalidates it.
 func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
-		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary, InSyncVersion: m.inSyncVersion,
+		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary,
+		InSyncVersion: m.inSyncVersion,
 	}}}
 }
 
@@ -76,7 +81,8 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 			return refuse(UnknownShard)
 		}
 		switch p := &s.shards[k.GetShard()]; {
-		case p.Primary == to.Number && p.FromSwitchover() && p.PromotedFrom == primary.IncarnationID && p.Epoch == k.GetEpoch()+1:
+		case p.Primary == to.Number && p.FromSwitchover() && p.PromotedFrom == primary.IncarnationID &&
+			p.Epoch == k.GetEpoch()+1:
 			done++ // duplicate entry
 		case p.Primary != primary.Number || p.Epoch != k.GetEpoch():
 			return refuse(StalePlan)
@@ -89,14 +95,17 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		return refuse(StalePlan)
 	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.AcceptsShards() || primary.State == topology.Down || e.GetTemporary() && !primary.Restarting:
+	case to == primary || !to.AcceptsShards() || primary.State == topology.Down ||
+		e.GetTemporary() && !primary.Restarting:
 		return refuse(IneligibleTarget)
 	}
 	for _, k := range e.GetShards() {
 		p := &s.shards[k.GetShard()]
 		p.Epoch++
-		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas = to.Number, 0, 0, 0, incarnationSet{}
-		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated = p.Epoch, s.applied, primary.IncarnationID, true
+		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas =
+			to.Number, 0, 0, 0, incarnationSet{}
+		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated =
+			p.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetTemporary() {
 			p.PreferredPrimary = primary.Number
 		}
@@ -124,10 +133,13 @@ func (s *State) blocksHandoff(m *Member) bool {
 			return false
 		}
 		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
-		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.PreferredPrimary == m.Number }) ||
+		return slices.ContainsFunc(s.shards, func(p shard) bool {
+			return p.Primary == o.Number && p.PreferredPrimary == m.Number
+		}) ||
 			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
 	}
-	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o topology.Member) bool { return o.AcceptsShards() })
+	return slices.ContainsFunc(members, stuck) &&
+		slices.ContainsFunc(members, func(o topology.Member) bool { return o.AcceptsShards() })
 }
 
 // restartActions stops waiting for restarting members that do not return in time, and transfers leadership away from a
@@ -138,8 +150,11 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 		if !m.Restarting {
 			continue
 		}
-		if since, down := c.downSince[m.RaftID]; down && (v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
-			actions = append(actions, Propose{NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart")})
+		if since, down := c.downSince[m.RaftID]; down &&
+			(v.Now-since >= 1000*s.replaceAfterSeconds() || s.blocksHandoff(m)) {
+			actions = append(actions, Propose{
+				NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart"),
+			})
 		}
 		if to := c.nextLeader(s, v, c.desiredVoters(s, v)); m.RaftID == v.Raft.Self && to != 0 {
 			actions = append(actions, Transfer{to})
@@ -159,7 +174,8 @@ func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
 		}
 	}
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !present[i] && s.hasReplicaLog(e, p.PromotedFrom) {
+		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !present[i] &&
+			s.hasReplicaLog(e, p.PromotedFrom) {
 			return m.DiskID == e.GetMember().GetDiskId()
 		}
 	}

@@ -35,14 +35,16 @@ func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 		p.dropPrevious(m.Number)
 		return
 	}
-	previous := append(slices.Clone(p.previous), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
+	previous := append(slices.Clone(p.previous),
+		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // transferPrevious makes successor responsible for m's incarnation, and for every previous incarnation that m was
 // responsible for.
 func (p *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
-	previous := append(slices.Clone(p.previous), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
+	previous := append(slices.Clone(p.previous),
+		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
 			f.Member, f.ResolvedAs, f.SourceLog = successor, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
@@ -74,12 +76,14 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	}
 	for _, t := range p.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
-			From: uint32(t.From), To: uint32(t.To), At: t.At, UnresponsiveMillis: t.UnresponsiveMillis, Shards: uint32(t.Shards),
+			From: uint32(t.From), To: uint32(t.To), At: t.At, UnresponsiveMillis: t.UnresponsiveMillis,
+			Shards: uint32(t.Shards),
 		})
 	}
 	for _, f := range p.previous {
 		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
-			IncarnationId: uint32(f.IncarnationID), Member: uint32(f.Member), ResolvedAs: uint32(f.ResolvedAs), SourceLog: uint32(f.SourceLog), TruncateAt: f.TruncateAt,
+			IncarnationId: uint32(f.IncarnationID), Member: uint32(f.Member), ResolvedAs: uint32(f.ResolvedAs),
+			SourceLog: uint32(f.SourceLog), TruncateAt: f.TruncateAt,
 		})
 	}
 }
@@ -87,25 +91,31 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 // restore decodes the output of encode, and reports whether it is valid.
 func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok || e.GetLastIncarnationId() > topology.MaxIncarnationID || len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
+	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
+		e.GetLastIncarnationId() > topology.MaxIncarnationID ||
+		len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
 		return false
 	}
 	p.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())
 	for _, t := range e.GetFailovers() {
-		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.failovers) >= maxFailoverHistory {
+		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards ||
+			len(p.failovers) >= maxFailoverHistory {
 			return false
 		}
 		p.failovers = append(p.failovers, topology.Failover{
-			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetUnresponsiveMillis(), Shards: int(t.GetShards()),
+			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(),
+			UnresponsiveMillis: t.GetUnresponsiveMillis(), Shards: int(t.GetShards()),
 		})
 	}
 	for _, f := range e.GetPreviousIncarnations() {
-		if f.GetIncarnationId() == 0 || max(f.GetIncarnationId(), f.GetResolvedAs(), f.GetSourceLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
+		if f.GetIncarnationId() == 0 || max(f.GetIncarnationId(), f.GetResolvedAs(),
+			f.GetSourceLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
 			return false
 		}
 		p.previous = append(p.previous, topology.PreviousIncarnation{
 			IncarnationID: topology.IncarnationID(f.GetIncarnationId()), Member: topology.MemberNumber(f.GetMember()),
-			ResolvedAs: topology.IncarnationID(f.GetResolvedAs()), SourceLog: topology.IncarnationID(f.GetSourceLog()), TruncateAt: f.GetTruncateAt(),
+			ResolvedAs: topology.IncarnationID(f.GetResolvedAs()), SourceLog: topology.IncarnationID(f.GetSourceLog()),
+			TruncateAt: f.GetTruncateAt(),
 		})
 	}
 	return true

@@ -88,7 +88,8 @@ func TestLeaseManager(t *testing.T) {
 			t.Fatalf("at %d: got %q, want %q", now, got, want)
 		}
 		for _, e := range entries {
-			if is := map[string]bool{"lead": e.GetLead() != nil, "down": e.GetDown() != nil, "up": e.GetUp() != nil}; !is[want] {
+			if is := map[string]bool{"lead": e.GetLead() != nil, "down": e.GetDown() != nil,
+				"up": e.GetUp() != nil}; !is[want] {
 				t.Fatalf("at %d: got %q, want %q", now, got, want)
 			}
 		}
@@ -118,7 +119,8 @@ func TestLeaseManager(t *testing.T) {
 	loads.Report(s, id("b"), 1, []ShardLoad{{0, 9, 70, 0}})
 	tick(1100+DownAfter-1, "")
 	down := tick(1100+DownAfter, "down")
-	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter || len(d.GetKeys()) != 1 || d.GetKeys()[0].GetKeys() != 7 {
+	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter ||
+		len(d.GetKeys()) != 1 || d.GetKeys()[0].GetKeys() != 7 {
 		t.Errorf("%v", down)
 	}
 	// While the Down entry is in flight, heartbeats do not renew the lease.
@@ -228,7 +230,8 @@ func (w *leaseWorld) sendHeartbeat(i int) {
 	leads := func() bool { return w.leader == leader && w.term == term }
 	w.after(func() { // The heartbeat arrives.
 		w.after(func() { // The leadership check completes.
-			if l := w.nodes[leader]; leads() && l.leases.Heartbeat(w.s, n.member, n.incarnation, l.clock(w.now)) == Ack {
+			if l := w.nodes[leader]; leads() &&
+				l.leases.Heartbeat(w.s, n.member, n.incarnation, l.clock(w.now)) == Ack {
 				epoch := w.s.Epoch()
 				w.after(func() { n.lease.Acked(seq, epoch) })
 			}
@@ -259,7 +262,8 @@ func (w *leaseWorld) step() {
 		}
 		switch m := w.s.ByID(n.member); {
 		case m.Incarnation != n.incarnation:
-			w.t.Fatalf("at %d: incarnation %d of %s is serving after being replaced by incarnation %d", w.now, n.incarnation, n.member[:1], m.Incarnation)
+			w.t.Fatalf("at %d: incarnation %d of %s is serving after being replaced by incarnation %d",
+				w.now, n.incarnation, n.member[:1], m.Incarnation)
 		case m.State == topology.Down:
 			w.t.Fatalf("at %d: %s is serving while marked down", w.now, n.member[:1])
 		case n.applied < m.livenessEpoch:
@@ -274,7 +278,8 @@ func (w *leaseWorld) step() {
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	now := *old
-	now.incarnation, now.lease, now.leases, now.silent, now.applied = old.incarnation+1, Lease{}, LeaseManager{}, false, 0
+	now.incarnation, now.lease, now.leases, now.silent, now.applied = old.incarnation+
+		1, Lease{}, LeaseManager{}, false, 0
 	w.nodes[i] = &now
 	join := NewJoin(testMember(now.member[:1], now.incarnation, uint64(now.member[0])), nil, w.now)
 	if old.ended = w.rng.IntN(2) == 0; old.ended {
@@ -359,7 +364,8 @@ func TestDownNodeNeverServes(t *testing.T) {
 		}
 		for _, n := range w.nodes[:3] {
 			if s.ByID(n.member).State != topology.Up || !n.lease.Valid(n.clock(w.now)) {
-				t.Errorf("seed %d: %s is %v, lease valid = %v", seed, n.member[:1], s.ByID(n.member).State, n.lease.Valid(n.clock(w.now)))
+				t.Errorf("seed %d: %s is %v, lease valid = %v",
+					seed, n.member[:1], s.ByID(n.member).State, n.lease.Valid(n.clock(w.now)))
 			}
 		}
 	}

@@ -19,8 +19,10 @@ func TestLargestCatalogFits(t *testing.T) {
 	}
 	long := func(n int) string { return strings.Repeat("x", n) }
 	s := &State{
-		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), clusterName: long(MaxText),
-		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
+		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40),
+		clusterName: long(MaxText),
+		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64,
+			flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
 	replicas := [topology.MaxReplicationFactor - 1]topology.Replica{}
 	for i := range replicas {
@@ -31,10 +33,12 @@ func TestLargestCatalogFits(t *testing.T) {
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64, inSyncVersion: math.MaxUint64,
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: topology.Member{
-				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
+				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText),
+				Host:       long(MaxHost),
 				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, PeerPort: 65535, Incarnation: math.MaxUint64,
 				Endpoints: topology.Endpoints{ClusterModePort: 65535, Announced: topology.Announced{
-					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, ClusterModePort: 65535, TLSPort: 65535,
+					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, ClusterModePort: 65535,
+					TLSPort: 65535,
 				}},
 				Status: topology.Status{State: topology.Down, Since: math.MaxInt64}, InSync: replicas,
 			},
@@ -43,7 +47,8 @@ func TestLargestCatalogFits(t *testing.T) {
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
-			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64, PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true,
+			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
+			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true,
 		}})
 	}
 	base := len(s.Snapshot())
@@ -55,7 +60,8 @@ func TestLargestCatalogFits(t *testing.T) {
 	for range MaxScripts {
 		s.scripts = append(s.scripts, script{"", long(MaxScriptBytes / MaxScripts)})
 	}
-	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
+	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps),
+		Libraries: libraries("a", long(MaxLibraryBytes))}
 	full := len(s.Snapshot())
 	t.Logf("the largest catalog takes %d bytes, or %d without settings and scripts", full, base)
 	if full > MaxSnapshot {

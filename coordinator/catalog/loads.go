@@ -104,6 +104,8 @@ func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 // data must not have been lost, and the reporter must still be a member.
 func (v *loadReport) onlyMovedSince(s *State) bool {
 	current, reporter := &s.shards[v.Shard].Assignment, s.ByNumber(v.reporter)
-	return reporter != nil && (reporter.Incarnation == v.incarnation || slices.Contains(reporter.pastIncarnations, v.incarnation)) &&
-		current.Epoch == v.assignment.Epoch+1 && current.LostAt == v.assignment.LostAt && current.LostKeys == v.assignment.LostKeys
+	return reporter != nil &&
+		(reporter.Incarnation == v.incarnation || slices.Contains(reporter.pastIncarnations, v.incarnation)) &&
+		current.Epoch == v.assignment.Epoch+1 && current.LostAt == v.assignment.LostAt &&
+		current.LostKeys == v.assignment.LostKeys
 }

@@ -19,12 +19,17 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
 		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetPeerPort()),
-		Endpoints:   topology.Endpoints{ClusterModePort: int(e.GetClusterModePort()), ConsolePort: int(e.GetConsolePort())},
+		Endpoints: topology.Endpoints{
+			ClusterModePort: int(e.GetClusterModePort()), ConsolePort: int(e.GetConsolePort()),
+		},
 		Incarnation: e.GetIncarnation(), Status: topology.Status{Since: at},
-		Capabilities: topology.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDiskId(), Witness: e.GetWitness()},
+		Capabilities: topology.Capabilities{
+			Commands: string(e.GetCommands()), DiskID: e.GetDiskId(), Witness: e.GetWitness(),
+		},
 	}}
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
-	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
+	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost &&
+		len(m.Commands) <= MaxCommands && m.RaftID != 0
 	for _, port := range []int{m.ClientPort, m.GossipPort, m.ActorPort, m.PeerPort, m.ClusterModePort, m.ConsolePort} {
 		ok = ok && port >= 0 && port <= 1<<16-1
 	}
@@ -93,7 +98,8 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 func (s *State) nextIncarnationID() topology.IncarnationID {
 	for {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
-		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil && !s.isPrevious(s.lastIncarnationID) &&
+		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil &&
+			!s.isPrevious(s.lastIncarnationID) &&
 			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.lastIncarnationID }) {
 			return s.lastIncarnationID
 		}
@@ -109,7 +115,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		if next.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // A running process cannot lose its Raft log.
 		}
-		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync = m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
+		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
+			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
 		if next.Stale = m.Stale; next.Member == m.Member {
 			return Result{Number: m.Number}
 		}
@@ -146,7 +153,9 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	}
 	// A cluster-wide rollback has already recorded its own loss.
 	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
-		s.recordLoss(topology.Loss{Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number)})
+		s.recordLoss(topology.Loss{
+			Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number),
+		})
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
@@ -156,7 +165,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	for _, o := range primaries {
 		o.DiskReplica = m.Number
 	}
-	next.IncarnationID, next.pastIncarnations, next.inSyncVersion = s.nextIncarnationID(), m.pastIncarnations, m.inSyncVersion
+	next.IncarnationID, next.pastIncarnations, next.inSyncVersion =
+		s.nextIncarnationID(), m.pastIncarnations, m.inSyncVersion
 	*m = next
 	return Result{Changed: true, Number: m.Number}
 }

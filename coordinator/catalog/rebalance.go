@@ -26,7 +26,8 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 		}
 		from, to := s.ByNumber(p.Primary), s.ByNumber(p.MoveTarget)
 		if from.State == topology.Down || to.State != topology.Up {
-			actions = append(actions, Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
+			actions = append(actions,
+				Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
 		}
 	}
 	return actions
@@ -62,7 +63,8 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // The target's replicas should be in sync soon, unless no node has memory for them.
 		}
-		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
+		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] ||
+			!v.alive(from) || !v.alive(to) {
 			continue
 		}
 		if isLoadMove(m) {
@@ -74,7 +76,8 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		entry := NewMoveBegin(m.Shard, epoch, to.ID)
 		entry.GetMoveBegin().Reason = uint32(m.Reason)
 		actions = append(actions, Propose{entry,
-			fmt.Sprintf("move shard %d at epoch %d from member %d to member %d: %s", m.Shard, epoch, m.From, m.To, m.Reason)})
+			fmt.Sprintf("move shard %d at epoch %d from member %d to member %d: %s",
+				m.Shard, epoch, m.From, m.To, m.Reason)})
 	}
 	return actions
 }
@@ -115,9 +118,11 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet b
 	case placement.Even:
 		return settled
 	case placement.Load, placement.Busy:
-		lasting := v.Now-c.imbalancedSince >= opsImbalanceTime || reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
+		lasting := v.Now-c.imbalancedSince >= opsImbalanceTime ||
+			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
 		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start together.
-		return settled && quiet && lasting && (!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
+		return settled && quiet && lasting &&
+			(!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}
 	return false // placement.Orphan cannot occur, because every shard in the catalog has a primary.
 }

@@ -53,7 +53,8 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.at(0, "")
-	r.at(sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to member 1: load")
+	r.at(sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from "+
+		"member 2 to member 1: load")
 	r.at(sizeImbalanceTime+1, "")
 	r.apply(NewMoveCommit(2, r.s.Assignment(2).MoveID))
 	r.at(sizeImbalanceTime+2, "")
@@ -62,13 +63,15 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.at(sizeImbalanceTime+3, "")
 	r.at(sizeImbalanceTime+loadMoveInterval-1, "")
 	r.control.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
-	r.at(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 at epoch 3 from member 1 to member 2: load; move shard 1 at epoch 2 from member 2 to member 1: load")
+	r.at(sizeImbalanceTime+loadMoveInterval-1, "move shard 0 at epoch 3 from member 1 to member 2: load; move shard "+
+		"1 at epoch 2 from member 2 to member 1: load")
 }
 
 // TestLoadMovesRequireSustainedImbalance simulates a benchmark that repeatedly deletes and rewrites all data. Reports
 // taken at different times keep looking unbalanced, which must not trigger moves.
 func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
-	const moves = "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to member 1: load"
+	const moves = "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to " +
+		"member 1: load"
 	r := newBalanceTest(t)
 	now := int64(0)
 	for ; now < 100_000; now += 1000 {
@@ -102,7 +105,8 @@ func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
 	r.report(100, 100, 900, 900)
 	r.at(0, "")
 	r.control.Rebalance(1)
-	r.at(1, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to member 1: load")
+	r.at(1, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to "+
+		"member 1: load")
 
 	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
@@ -119,13 +123,15 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r.quiet(0, 2*loadMoveInterval)
 	r.report(1, 1, 33, 34)
 	r.at(2*loadMoveInterval, "")
-	r.at(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard 0 at epoch 2 from member 2 to member 1: load")
+	r.at(2*loadMoveInterval+sizeImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: load; move shard "+
+		"0 at epoch 2 from member 2 to member 1: load")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.
 func (r *balanceTest) reportOps(of ...int64) {
 	for i, n := range of {
-		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
+		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1,
+			[]ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
 	}
 }
 
@@ -133,7 +139,8 @@ func TestMovesForCommandRate(t *testing.T) {
 	r := newBalanceTest(t)
 	r.reportOps(1, 1, 50, 50)
 	r.quiet(0, opsImbalanceTime)
-	r.at(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from member 2 to member 1: busy")
+	r.at(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
+		"member 2 to member 1: busy")
 
 	// One hot shard; light traffic; nearly balanced.
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {

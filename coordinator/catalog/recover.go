@@ -66,7 +66,8 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	for _, id := range missing {
 		m := s.ByID(id)
 		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
-			if r := s.Apply(s.applied+1, NewFailover(m, promoted, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
+			if r := s.Apply(s.applied+1,
+				NewFailover(m, promoted, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
 				return r.Refused
 			}
 		}

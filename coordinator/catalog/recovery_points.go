@@ -24,7 +24,8 @@ type RecoveryPoint struct {
 type LogPosition struct {
 	IncarnationID topology.IncarnationID `json:"incarnation_id"`
 	Position      uint64                 `json:"position"`
-	BootID        uint64                 `json:"boot_id"` // identifies the boot of the incarnation's machine, or 0 if unknown
+	// Identifies the boot of the incarnation's machine, or 0 if unknown.
+	BootID uint64 `json:"boot_id"`
 }
 
 // PositionOf returns the recovery point's position in p's log, or the zero value if it has none.
@@ -57,7 +58,8 @@ func NewRecoveryPoint(m RecoveryPoint) *Entry {
 func (m *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
 	e := &troupev1.CatalogRecoveryPoint{Number: m.Number, Layout: m.LayoutVersion}
 	for _, p := range m.Positions {
-		e.Positions = append(e.Positions, &troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position, BootId: p.BootID})
+		e.Positions = append(e.Positions,
+			&troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position, BootId: p.BootID})
 	}
 	return e
 }
@@ -68,7 +70,8 @@ func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (m RecoveryPoint, ok 
 		if p.GetIncarnationId() > topology.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
 		}
-		m.Positions = append(m.Positions, LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition(), p.GetBootId()})
+		m.Positions = append(m.Positions,
+			LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition(), p.GetBootId()})
 	}
 	return m, true
 }
@@ -123,11 +126,15 @@ func (s *State) allDataNodesDown() bool {
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
 	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
-		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != topology.Down && v.responsive(o) }) == nil
+		s.find(func(o *Member) bool {
+			return o != m && !o.Witness && o.State != topology.Down && v.responsive(o)
+		}) == nil
 }
 
 func (s *State) newTruncate() *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Truncate{Truncate: &troupev1.CatalogTruncate{RecoveryPoint: s.recoveryPoint.Number}}}
+	return &Entry{Change: &troupev1.CatalogEntry_Truncate{
+		Truncate: &troupev1.CatalogTruncate{RecoveryPoint: s.recoveryPoint.Number},
+	}}
 }
 
 // applyTruncate requires every member to truncate its log at the last recovery point. None of the current incarnations
@@ -160,7 +167,8 @@ func (s *State) rollBackToRecoveryPoint() {
 // AfterRestart returns the state from which a member that has not rejoined yet should recover the cluster. If the
 // member has lost power, that is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
-	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
+	if m := s.ByID(id); m == nil ||
+		!s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
 		return s
 	}
 	next := *s
@@ -178,7 +186,8 @@ func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of topology.IncarnationID
 // that m joins with.
 func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
 	for i := range s.members {
-		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.DiskReplica == m.Number) && s.hasReplicaLog(e, o.IncarnationID) {
+		if o := &s.members[i]; (o.HasInSyncReplica(&m.Member) || o.DiskReplica == m.Number) &&
+			s.hasReplicaLog(e, o.IncarnationID) {
 			primaries = append(primaries, o)
 		}
 	}

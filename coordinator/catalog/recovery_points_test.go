@@ -36,7 +36,8 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	addReplicas(t, s, apply, "ab")
 	m := s.LastRecoveryPoint()
 	m.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
-	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
+	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed ||
+		twice.Refused != StaleEpoch {
 		t.Fatal(first, twice)
 	}
 	for i := range s.members {
@@ -72,7 +73,9 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		if c.moved {
 			s.shards[0].Epoch++
 		}
-		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, m.ID[:1] == c.heard }}
+		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
+			return HeartbeatInfo{}, m.ID[:1] == c.heard
+		}}
 		if cut := s.Prerequisite(e, v).GetTruncate() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
 			t.Errorf("%s: truncate = %v, wait = %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
@@ -90,10 +93,12 @@ func TestTruncate(t *testing.T) {
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a paused incarnation was allowed back: %+v", r)
 	}
-	if err := apply(restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
+	if err := apply(
+		restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {
+	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 ||
+		len(failoverActions(s, View{})) > 0 {
 		t.Fatal("an out-of-sync replica was recorded, or a failover started without an operator: ", err)
 	}
 	remove, _ := s.NewRemove(id("a"), nil, 3)

@@ -27,7 +27,8 @@ func (p IncarnationRef) encode() *troupev1.CatalogIncarnation {
 // the entry. The entry has no effect if the in-sync set has changed since m was read.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
-		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Shards: encodeStoredShards(shards),
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
+		Shards: encodeStoredShards(shards),
 	}}}
 }
 
@@ -37,7 +38,8 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 // ShouldFailOverIsolated.
 func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
-		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Isolated: isolated,
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
+		Isolated: isolated,
 	}}}
 }
 
@@ -54,7 +56,8 @@ func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 // that its incarnation has certainly stopped. In either case the incarnation can never return.
 func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
-		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
+		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
+		Keys: encodeKeys(keys), Ended: ended,
 		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
 }
@@ -77,7 +80,8 @@ func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chos
 	var best []int
 	for _, c := range m.InSync {
 		replica := s.ByNumber(c.Member)
-		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == topology.Down || eligible != nil && !eligible(replica) {
+		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == topology.Down ||
+			eligible != nil && !eligible(replica) {
 			continue
 		}
 		if cost := s.promotionCost(m, replica); chosen == nil || slices.Compare(cost, best) < 0 {
@@ -103,7 +107,9 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	case primary == replica || replica.State == topology.Down || replica.Witness:
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
-		return Result{Changed: s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards()))}
+		return Result{
+			Changed: s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())),
+		}
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
@@ -128,7 +134,8 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, k := range shards {
-		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number && s.shards[i].Epoch == k.GetEpoch() {
+		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number &&
+			s.shards[i].Epoch == k.GetEpoch() {
 			present[i] = true
 		}
 	}
@@ -213,13 +220,15 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	switch {
 	case failed.State != topology.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case promoted.State == topology.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
+	case promoted.State == topology.Down || s.mayHaveStopped(promoted) ||
+		stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
 		return refuse(IneligibleTarget)
 	}
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if owned := s.ShardCount(failed.Number); owned > 0 {
-		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: owned})
+		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(),
+			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -268,7 +277,8 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	}
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
-		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(chosen.IncarnationID) && !present[i] && !s.promotionInterrupted(e, p) {
+		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(chosen.IncarnationID) && !present[i] &&
+			!s.promotionInterrupted(e, p) {
 			return chosen
 		}
 	}
@@ -281,7 +291,8 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
-	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || s.hasUnclaimedShards(m, join) {
+	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 ||
+		s.hasUnclaimedShards(m, join) {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
@@ -296,7 +307,8 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 		return v.failoverEntry(s, m, promoted, ended)
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
-	case ended && m.State != topology.Down && cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
+	case ended && m.State != topology.Down &&
+		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// Without this, after a restart of all nodes each member would wait for another member's ended incarnation.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
@@ -319,5 +331,6 @@ func (s *State) retireIncarnation(m *Member) {
 // member has not rejoined since, or the cluster rolled back to a recovery point while it was unresponsive.
 func (s *State) Superseded(id string, incarnation uint64) bool {
 	m := s.ByID(id)
-	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) || m.Incarnation == incarnation && m.TruncateAt != 0)
+	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) ||
+		m.Incarnation == incarnation && m.TruncateAt != 0)
 }

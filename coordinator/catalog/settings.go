@@ -22,7 +22,8 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 		switch {
 		case name == "":
 			return refuse(Malformed)
-		case len(name) > MaxSettingName || len(v.GetValue()) > MaxSettingValue && name != UsersSetting || len(v.GetValue()) > MaxUsersBytes:
+		case len(name) > MaxSettingName || len(v.GetValue()) > MaxSettingValue && name != UsersSetting ||
+			len(v.GetValue()) > MaxUsersBytes:
 			return refuse(TooLarge)
 		}
 		if _, ok := s.findSetting(name); !ok {

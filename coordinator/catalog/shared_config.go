@@ -64,7 +64,9 @@ func (l *sharedConfig) ScriptsEpoch() uint64 { return l.scriptsEpoch }
 func (l *sharedConfig) FlushEpoch() uint64 { return l.flushEpoch }
 
 func (l *sharedConfig) findSetting(name string) (int, bool) {
-	return slices.BinarySearchFunc(l.settings, name, func(v setting, name string) int { return cmp.Compare(v.name, name) })
+	return slices.BinarySearchFunc(l.settings, name, func(v setting, name string) int {
+		return cmp.Compare(v.name, name)
+	})
 }
 
 func (l *sharedConfig) findScript(sha string) (int, bool) {

@@ -13,9 +13,11 @@ import (
 // Snapshot encodes the whole state. Equal states produce identical bytes.
 func (s *State) Snapshot() []byte {
 	e := &troupev1.CatalogSnapshot{
-		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID), Cluster: []byte(s.clusterName),
-		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused, Functions: s.functions,
-		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
+		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID),
+		Cluster:       []byte(s.clusterName),
+		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
+		Functions: s.functions,
+		Origin:    []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -26,7 +28,9 @@ func (s *State) Snapshot() []byte {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
 			Primary: uint32(p.Primary), Epoch: p.Epoch, MoveTarget: uint32(p.MoveTarget), Move: p.MoveID,
 			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, SourceMove: p.SourceMoveID,
-			PromotedFrom: uint32(p.PromotedFrom), UnderReplicated: p.UnderReplicated, PreferredPrimary: uint32(p.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(p.SurvivingReplicas), MoveReason: uint32(p.MoveReason),
+			PromotedFrom: uint32(p.PromotedFrom), UnderReplicated: p.UnderReplicated,
+			PreferredPrimary: uint32(p.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(p.SurvivingReplicas),
+			MoveReason: uint32(p.MoveReason),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -46,8 +50,10 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
 		ActorPort: uint32(m.ActorPort), PeerPort: uint32(m.PeerPort), ClusterModePort: uint32(m.ClusterModePort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
-		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, PastIncarnations: m.pastIncarnations, LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
-		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, PastIncarnations: m.pastIncarnations,
+		LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
+		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness,
+		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
@@ -76,7 +82,8 @@ func (s *State) Restore(data []byte) error {
 	n := &State{
 		applied: e.GetApplied(), epoch: e.GetEpoch(), term: e.GetTerm(),
 		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
-		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(), clusterVersion: e.GetClusterVersion(),
+		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
+		clusterVersion: e.GetClusterVersion(),
 	}
 	n.settingsEpoch, n.scriptsEpoch, n.flushEpoch = e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()
 	if !n.incarnationHistory.restore(e) {
@@ -87,12 +94,15 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers || v.GetIncarnationId() > topology.MaxIncarnationID {
+		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers ||
+			v.GetIncarnationId() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: invalid member")
 		}
-		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetRestarting(), v.GetPastIncarnations()
+		m.Number, m.Leaving, m.Restarting, m.pastIncarnations =
+			topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetRestarting(), v.GetPastIncarnations()
 		m.setState(v.GetDown(), v.GetSince(), 0)
-		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
+		m.livenessEpoch, m.IncarnationID, m.inSyncVersion =
+			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
 		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")
@@ -125,7 +135,9 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool 
 		if c.GetMember() > MaxMembers || c.GetIncarnationId() > topology.MaxIncarnationID {
 			return false
 		}
-		set[i] = topology.Replica{Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetIncarnationId())}
+		set[i] = topology.Replica{
+			Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetIncarnationId()),
+		}
 	}
 	return true
 }
@@ -133,13 +145,17 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool 
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
-		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers || v.GetPromotedFrom() > topology.MaxIncarnationID {
+		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
+			v.GetPromotedFrom() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: invalid shard")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
-			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(), MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
+			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(),
+			MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
-			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(), PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetMoveReason()),
+			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(),
+			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
+			MoveReason: uint8(v.GetMoveReason()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}

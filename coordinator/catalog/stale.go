@@ -43,7 +43,8 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	}
 	for _, c := range m.Stale {
 		replica := s.ByNumber(c.Member)
-		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != topology.Down && !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
+		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != topology.Down &&
+			!s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
 			return replica
 		}
 	}

@@ -93,7 +93,8 @@ func (s *State) Topology(slots *topology.Slots, self string, leader uint64, vote
 		panic("catalog: slot map has the wrong number of shards")
 	}
 	d := &topology.Topology{
-		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
+		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
+		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}

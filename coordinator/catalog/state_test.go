@@ -40,7 +40,9 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has stored data") {
-			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "stored"), MoveID: assigned.SourceMoveID}})
+			AddStoredShards(join, []topology.StoredShard{
+				{Shard: shard, Epoch: late(assigned.Epoch, "stored"), MoveID: assigned.SourceMoveID},
+			})
 		}
 		return join
 	case 2:
@@ -99,7 +101,9 @@ func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	case 6, 7:
 		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
-		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
+		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool {
+			return s.Assignment(k.Shard).Primary != who.Number
+		})
 		return NewSwitchover(who, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
 	}
 	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
@@ -231,9 +235,12 @@ func TestTopology(t *testing.T) {
 	down.State, down.Since = topology.Down, 30
 	want := &topology.Topology{
 		Slots: slots, Epoch: 6, ClusterID: id("c"), ClusterName: "the cluster", Self: 2,
-		Members:     []topology.Member{member(1, "a"), member(2, "b"), down},
-		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move}},
-		Leader:      1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3, ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
+		Members: []topology.Member{member(1, "a"), member(2, "b"), down},
+		Assignments: []topology.Assignment{
+			{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move},
+		},
+		Leader: 1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3,
+		ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
@@ -351,20 +358,24 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 	apply(NewSettings("a", "1", "b", "2"))
 	complete := s.Snapshot()
 	for name, corrupt := range map[string]func(e *troupev1.CatalogSnapshot){
-		"unknown primary":                func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
-		"primary out of range":           func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
-		"zero epoch":                     func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
-		"move to the primary":            func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
-		"move without an ID":             func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
-		"move ID in the future":          func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
-		"duplicate number":               func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
-		"number out of range":            func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1024 },
-		"duplicate node ID":              func(e *troupev1.CatalogSnapshot) { e.Members[1].Id = e.Members[0].Id },
-		"duplicate raft ID":              func(e *troupev1.CatalogSnapshot) { e.Members[1].RaftId = e.Members[0].RaftId },
-		"no members":                     func(e *troupev1.CatalogSnapshot) { e.Members = nil },
-		"no shards":                      func(e *troupev1.CatalogSnapshot) { e.Shards = nil },
-		"no cluster":                     func(e *troupev1.CatalogSnapshot) { e.ClusterId = nil },
-		"unsorted":                       func(e *troupev1.CatalogSnapshot) { e.Settings[0], e.Settings[1] = e.Settings[1], e.Settings[0] },
+		"unknown primary":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
+		"primary out of range":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
+		"zero epoch":            func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
+		"move to the primary":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
+		"move without an ID":    func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
+		"move ID in the future": func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
+		"duplicate number":      func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
+		"number out of range":   func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1024 },
+		"duplicate node ID":     func(e *troupev1.CatalogSnapshot) { e.Members[1].Id = e.Members[0].Id },
+		"duplicate raft ID": func(e *troupev1.CatalogSnapshot) {
+			e.Members[1].RaftId = e.Members[0].RaftId
+		},
+		"no members": func(e *troupev1.CatalogSnapshot) { e.Members = nil },
+		"no shards":  func(e *troupev1.CatalogSnapshot) { e.Shards = nil },
+		"no cluster": func(e *troupev1.CatalogSnapshot) { e.ClusterId = nil },
+		"unsorted": func(e *troupev1.CatalogSnapshot) {
+			e.Settings[0], e.Settings[1] = e.Settings[1], e.Settings[0]
+		},
 		"settings epoch in the future":   func(e *troupev1.CatalogSnapshot) { e.SettingsEpoch = 99 },
 		"applied index behind the epoch": func(e *troupev1.CatalogSnapshot) { e.Applied = 1 },
 	} {
@@ -415,11 +426,17 @@ func TestEveryRefusalHasMessage(t *testing.T) {
 // FuzzApply verifies that no log entry can corrupt the catalog.
 func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
-		NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
-		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"), NewScriptFlush(),
-		{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}}}},
-		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}}, {Change: &troupev1.CatalogEntry_MarkReplicated{}},
-		{Change: &troupev1.CatalogEntry_Failover{}}, {Change: &troupev1.CatalogEntry_Down{}}, {Change: &troupev1.CatalogEntry_Bootstrap{}},
+		NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3),
+		NewLead(3),
+		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"),
+		NewScriptFlush(),
+		{Change: &troupev1.CatalogEntry_Remove{
+			Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}},
+		}},
+		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}},
+		{Change: &troupev1.CatalogEntry_MarkReplicated{}},
+		{Change: &troupev1.CatalogEntry_Failover{}}, {Change: &troupev1.CatalogEntry_Down{}},
+		{Change: &troupev1.CatalogEntry_Bootstrap{}},
 	} {
 		f.Add(e.Encode())
 	}
@@ -458,7 +475,8 @@ func TestClaims(t *testing.T) {
 		}
 		return r.Refused
 	}
-	if r := apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "", "x")); r != Malformed || s.clusterID != "" {
+	if r := apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "", "x")); r != Malformed ||
+		s.clusterID != "" {
 		t.Fatalf("bootstrap with an unnamed setting: %v", r)
 	}
 	apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "pass", "x"))
@@ -476,7 +494,8 @@ func TestClaims(t *testing.T) {
 		{Accepted, "b", 1, []string{"pass", "x", "other", ""}},
 		{Accepted, "c", 1, nil},
 	} {
-		if r := apply(NewJoin(testMember(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r != c.want {
+		if r := apply(NewJoin(testMember(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r !=
+			c.want {
 			t.Errorf("%s with %v: got %v, want %v", c.letter, c.claims, r, c.want)
 		}
 	}

@@ -27,7 +27,9 @@ func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incar
 // addSurvivingReplica records that a replica of primary holds the given shards, and reports whether that changed
 // anything. The shards stay UnderReplicated until the primary proposes NewMarkReplicated, because an earlier surviving
 // replica may hold them only in its replica of the failed node, which it frees when the flag is cleared.
-func (s *State) addSurvivingReplica(primary *Member, replica topology.IncarnationID, present map[int]bool) (added bool) {
+func (s *State) addSurvivingReplica(
+	primary *Member, replica topology.IncarnationID, present map[int]bool,
+) (added bool) {
 	for i := range present { // Iteration order does not affect the result.
 		p := &s.shards[i]
 		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
@@ -91,7 +93,8 @@ func (s *State) promotionCost(m, replica *Member) []int {
 // share no replica with m: the first in the ring should be replicating to the others, so if it is not, it has probably
 // dropped them because they failed.
 func (s *State) ringDistance(m, replica *Member) int {
-	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), replica.Number), replica.Number)
+	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), replica.Number),
+		replica.Number)
 }
 
 // topologyMembers returns the members as they appear in a Topology.

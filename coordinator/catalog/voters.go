@@ -93,7 +93,8 @@ func (c *Controller) demotionRank(s *State, v View, p Peer) int {
 // nextLeader returns the Raft ID of a voter that can replace the leader, or 0.
 func (c *Controller) nextLeader(s *State, v View, wanted []uint64) uint64 {
 	for _, id := range wanted {
-		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && countsForQuorum(s, v, *p) && isCaughtUp(v, p) && !s.ByRaftID(id).Restarting {
+		if p := v.Raft.peer(id); id != v.Raft.Self && p.Voter && countsForQuorum(s, v, *p) && isCaughtUp(v, p) &&
+			!s.ByRaftID(id).Restarting {
 			return id
 		}
 	}
@@ -207,8 +208,10 @@ func spreadOverZones(all []voterCandidate, size int) (chosen []voterCandidate) {
 	}
 	for len(chosen) < size && len(all) > 0 {
 		best := slices.MinFunc(all, func(a, b voterCandidate) int {
-			return cmp.Or(boolToInt(a.dead)-boolToInt(b.dead), zones[a.member.Zone]-zones[b.member.Zone], witness(a)-witness(b),
-				boolToInt(b.leader)-boolToInt(a.leader), boolToInt(b.voter)-boolToInt(a.voter), cmp.Compare(a.member.Number, b.member.Number))
+			return cmp.Or(boolToInt(a.dead)-boolToInt(b.dead), zones[a.member.Zone]-zones[b.member.Zone],
+				witness(a)-witness(b),
+				boolToInt(b.leader)-boolToInt(a.leader), boolToInt(b.voter)-boolToInt(a.voter),
+				cmp.Compare(a.member.Number, b.member.Number))
 		})
 		chosen = append(chosen, best)
 		zones[best.member.Zone]++

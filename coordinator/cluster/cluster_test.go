@@ -187,8 +187,10 @@ func TestReport(t *testing.T) {
 	n.mu.Unlock()
 	g.waitAll("the report", func(n *node) bool {
 		r, complete := n.Report(testContext(t))
-		return complete && len(r.Heartbeats) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 && r.Keys[5] == Unknown &&
-			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 && r.Moves[0].KeysLeft == 3
+		return complete && len(r.Heartbeats) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 &&
+			r.Keys[5] == Unknown &&
+			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 &&
+			r.Moves[0].KeysLeft == 3
 	})
 	if err := to.Move(testContext(t), 99, to.Topology().Self); err != catalog.UnknownShard {
 		t.Errorf("moving an unknown shard: %v", err)
@@ -196,7 +198,9 @@ func TestReport(t *testing.T) {
 	if err := g.nodes[2].EndMove(testContext(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
-	g.waitAll("the new primary", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
+	g.waitAll("the new primary", func(n *node) bool {
+		return n.Topology().Assignments[3].Primary == to.Topology().Self
+	})
 	if _, err := g.nodes[2].Rebalance(testContext(t)); err != nil {
 		t.Error(err)
 	}

@@ -40,7 +40,8 @@ func (d *discovery) run(ctx, background context.Context) (bootstrap bool, err er
 			if errors.Is(err, nodeauth.ErrMismatch) { // The secret is wrong, so --dir may well be correct.
 				return false, oneLineError(err)
 			}
-			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a different --dir, or remove --join (%w)",
+			return false, fmt.Errorf("--dir %s belongs to a different cluster than the nodes in --join: use a "+
+				"different --dir, or remove --join (%w)",
 				d.opts.Dir, oneLineError(err))
 		}
 		return false, nil
@@ -225,7 +226,8 @@ func (d *discovery) seedProgress(alive []string, joinErr error) string {
 	case count < 2:
 		return "calling " + strings.Join(d.opts.Join, ", ")
 	case d.opts.Expect == 0:
-		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect %d to create one",
+		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect "+
+			"%d to create one",
 			count, strings.Join(alive, ", "), count)
 	case count < d.opts.Expect:
 		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, d.opts.Expect, strings.Join(alive, ", "))

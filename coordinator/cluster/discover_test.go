@@ -19,7 +19,8 @@ func TestBootstrapAlone(t *testing.T) {
 	g := newGroup(t)
 	n := g.bootstrap()
 	d := n.Topology()
-	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 || d.ClusterName != g.name {
+	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 ||
+		d.ClusterName != g.name {
 		t.Fatalf("%+v", d)
 	}
 	if !n.serves() {
@@ -158,7 +159,8 @@ func TestOtherCluster(t *testing.T) {
 	o := g.joiner()
 	o.Cluster = "another"
 	_, err := boot(testContext(t), t, o)
-	if err == nil || !strings.Contains(err.Error(), "clusters cannot be merged") || !strings.Contains(err.Error(), `"another"`) {
+	if err == nil || !strings.Contains(err.Error(), "clusters cannot be merged") ||
+		!strings.Contains(err.Error(), `"another"`) {
 		t.Errorf("different cluster name: %v", err)
 	}
 
@@ -168,7 +170,8 @@ func TestOtherCluster(t *testing.T) {
 	m := other.start(o)
 	m.stop()
 	o.Join = []string{gossip(g.nodes[0].o)}
-	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "different cluster than the nodes in --join") {
+	if _, err := boot(testContext(t), t, o); err == nil ||
+		!strings.Contains(err.Error(), "different cluster than the nodes in --join") {
 		t.Errorf("--dir from a different cluster than --join: %v", err)
 	}
 	if len(g.nodes[0].Topology().Members) != 1 {
@@ -267,7 +270,8 @@ func TestDuplicateName(t *testing.T) {
 		for _, o := range []Options{g.joiner(), g.withDir(g.joiner())} {
 			o.Name, o.Join = n.o.Name, []string{gossip(g.nodes[1-i].o)}
 			second := newNode(o)
-			if err := second.boot(testContext(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {
+			if err := second.boot(testContext(t)); err == nil ||
+				!strings.Contains(err.Error(), "node "+o.Name+" is already running at 127.0.0.1:600") {
 				t.Fatalf("second node with the same name: %v", err)
 			}
 			if !n.serves() || n.Topology().LocalMember().Incarnation != n.self.incarnation {
@@ -284,7 +288,9 @@ func TestDuplicateName(t *testing.T) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- second.boot(ctx) }()
-	g.wait("a message about the unresponsive node", func() bool { return second.log.contains("troupe cluster remove n2") })
+	g.wait("a message about the unresponsive node", func() bool {
+		return second.log.contains("troupe cluster remove n2")
+	})
 	cancel()
 	<-ended
 	o.Dir = ""

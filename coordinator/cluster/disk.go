@@ -133,17 +133,21 @@ func (ld *localData) initialEpochs(bootstrap bool) (epochs []uint64) {
 
 // diskMissingError explains what to do when the node's directory does not contain the data that the catalog expects.
 func (ld *localData) diskMissingError() error {
-	return fmt.Errorf("--dir %s no longer contains this node's %d shards: restore the data. If it is permanently lost, run `troupe cluster remove %s --host HOST --port PORT` against another node, which promotes a replica if there is one, and then restart this node. If there is no other node, use a different --dir",
+	return fmt.Errorf("--dir %s no longer contains this node's %d shards: restore the data. If it is permanently "+
+		"lost, run `troupe cluster remove %s --host HOST --port PORT` against another node, which promotes a replica "+
+		"if there is one, and then restart this node. If there is no other node, use a different --dir",
 		ld.opts.Dir, ld.store.shardCount(), ld.opts.Name)
 }
 
-var errTruncate = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide power failure")
+var errTruncate = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide " +
+	"power failure")
 
 // handleJoinResult returns the error, if any, for the result of this node's join. On catalog.TruncationRequired it
 // truncates the log first, so the caller can retry.
 func (ld *localData) handleJoinResult(r catalog.Result) error {
 	if r.Refused == catalog.TruncationRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
-		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep transactions atomic")
+		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
+			"transactions atomic")
 		if err := ld.opts.Disk.Truncate(r.Move); err != nil {
 			return fmt.Errorf("%w: %w", errTruncate, err)
 		}

@@ -128,7 +128,8 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	to.stop()
 	to.o.Disk.(*fakeDisk).stored = []topology.IncarnationID{d.LocalMember().IncarnationID}
 	shards := []topology.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, shards, false, func(uint64) {}); err != nil {
+	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: at.Number,
+		IncarnationID: at.IncarnationID}, shards, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
@@ -271,7 +272,9 @@ func TestRemovedWhilePartitioned(t *testing.T) {
 	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
 	g.partition(off, false)
-	g.wait("instructions in the log", func() bool { return off.log.contains("restart it to move its outdated data aside") })
+	g.wait("instructions in the log", func() bool {
+		return off.log.contains("restart it to move its outdated data aside")
+	})
 	if disk.aside > 0 || len(disk.StoredShards()) == 0 {
 		t.Errorf("data moved aside %d times, %d shards remain", disk.aside, len(disk.StoredShards()))
 	}

@@ -120,7 +120,8 @@ func newGroup(t testing.TB) *group {
 func (g *group) options() Options {
 	return Options{
 		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
-		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t), BootstrapOptions: BootstrapOptions{Shards: 12},
+		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t),
+		BootstrapOptions: BootstrapOptions{Shards: 12},
 	}
 }
 
@@ -292,7 +293,8 @@ func (g *group) wait(what string, ok func() bool) {
 			for _, n := range g.nodes {
 				if n.tasks.ctx.Err() == nil {
 					d := n.Topology()
-					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v", n.o.Name, n.raft.status(), d.Leader, d.Voters, d.Members)
+					g.t.Logf("%s: %+v\nleader %d, voters %v, members %+v",
+						n.o.Name, n.raft.status(), d.Leader, d.Voters, d.Members)
 				}
 				g.t.Logf("%s\n%s", n.o.Name, n.log.text.String())
 			}

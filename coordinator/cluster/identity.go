@@ -81,8 +81,9 @@ func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	}
 	if h.log, err = wal.Open(h.lock, wal.Options{}); err != nil {
 		h.close()
-		return id, nil, fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
-			filepath.Join(o.Dir, logDir), err)
+		return id, nil,
+			fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
+				filepath.Join(o.Dir, logDir), err)
 	}
 	if id, err = h.loadIdentity(o.Disk != nil && len(o.Disk.StoredShards()) > 0); err != nil {
 		h.close()
@@ -101,7 +102,8 @@ func (h *nodeDir) loadIdentity(hasData bool) (identity, error) {
 			err)
 	}
 	if id.ID == "" && hasData {
-		return id, fmt.Errorf("--dir %s contains data, but its identity file %s is missing: restore the file, or use a different --dir",
+		return id, fmt.Errorf("--dir %s contains data, but its identity file %s is missing: restore the file, or use "+
+			"a different --dir",
 			h.dir, identityFile)
 	}
 	if id.ID == "" {

@@ -121,7 +121,8 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			case errors.Is(err, catalog.DiskMissing):
 				return j.data.diskMissingError()
 			case errors.Is(err, catalog.PreviousMayServe):
-				progress = "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
+				progress = "this node's previous process is unresponsive but may still be serving: waiting for its " +
+					"lease to expire"
 			case errors.Is(err, catalog.FailoverPending):
 				progress = "waiting for this node's previous shards to fail over to a replica"
 			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
@@ -204,12 +205,14 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 func (j *joiner) joinProgress(err error) string {
 	progress := j.raft.quorumProgress()
 	if j.data.isOrphan() {
-		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. If none remains, run `troupe cluster recover` to continue with this node's data", j.opts.Dir)
+		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. "+
+			"If none remains, run `troupe cluster recover` to continue with this node's data", j.opts.Dir)
 	}
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()
 		if strings.Contains(progress, errNoLeader.Error()) {
-			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` against a surviving node"
+			progress += ". If they are permanently lost, run `troupe cluster recover --host HOST --port PORT` " +
+				"against a surviving node"
 		}
 	}
 	if names, _ := j.net.aliveNodes(); len(names) < 2 && j.discovery.attempts != nil &&
@@ -269,7 +272,8 @@ func (j *joiner) rejoin() {
 		}
 	case errors.Is(err, catalog.StaleIncarnation) && j.awaitSuperseded(): // logged by catalogWatcher
 	case errors.Is(err, catalog.StaleIncarnation):
-		j.opts.Logger.Error("this process was superseded: it was failed over while unreachable, or another process is using the same --name or --dir", "node", j.opts.Name)
+		j.opts.Logger.Error("this process was superseded: it was failed over while unreachable, or another process "+
+			"is using the same --name or --dir", "node", j.opts.Name)
 	case errors.Is(err, catalog.NameTaken):
 		j.opts.Logger.Error("another process has replaced this node: each node needs its own --name and --dir",
 			"node", j.opts.Name)

@@ -159,7 +159,9 @@ func TestRemove(t *testing.T) {
 		d := n.Topology()
 		return len(d.Members) == 2 && shardCount(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
-	g.waitAll("the node to leave the raft group", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
+	g.waitAll("the node to leave the raft group", func(n *node) bool {
+		return !n.store.raftStatus().Conf.Contains(was.RaftID)
+	})
 	if err := by.Remove(testContext(t), 1); err == nil {
 		t.Error("a member was removed twice")
 	}
@@ -185,7 +187,9 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	}
 	g.wait("the partitioned node to lose its leader", func() bool { return cut.raft.status().Leader == 0 })
 	g.wait("the node to be removed", func() bool { return g.leader().Remove(testContext(t), number) == nil })
-	g.wait("the node to leave the raft group", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.self.id.RaftID) })
+	g.wait("the node to leave the raft group", func() bool {
+		return !g.leader().store.raftStatus().Conf.Contains(cut.self.id.RaftID)
+	})
 	g.partition(cut, false)
 	g.oneCluster(3)
 	g.waitAll("a lease", (*node).serves)

@@ -12,7 +12,10 @@ import (
 
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
-	h := heartbeat{1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, OpsPerSec: 900}, {Shard: 1023, Keys: 1 << 40}}, moves, 3, Stall{"shard 1", true}}
+	h := heartbeat{
+		1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, OpsPerSec: 900}, {Shard: 1023, Keys: 1 << 40}}, moves,
+		3, Stall{"shard 1", true},
+	}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -24,7 +27,8 @@ func TestMessages(t *testing.T) {
 	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
 		t.Errorf("%+v, %v", got, err)
 	}
-	p := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves, []placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Busy}}}
+	p := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
+		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Busy}}}
 	if got, err := parseReport(p.encode()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("%+v, %v", got, err)
 	}

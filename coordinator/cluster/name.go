@@ -33,7 +33,8 @@ func (j *joiner) newNameTakenError() error {
 }
 
 func (e *nameTakenError) Error() string {
-	return fmt.Sprintf("node %s is already running at %s: start this node with a different --name and, if it uses one, a different --dir", e.name, e.addr)
+	return fmt.Sprintf("node %s is already running at %s: start this node with a different --name and, if it uses "+
+		"one, a different --dir", e.name, e.addr)
 }
 
 // watchName aborts startup if gossip finds a responsive node with the same name. If two such nodes start at about the
@@ -81,7 +82,9 @@ func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.Catalo
 		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
-		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this node with a different --name", existing.Name, addr)
+		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently "+
+			"lost, run `troupe cluster remove %[1]s --host HOST --port PORT` against a member; otherwise start this "+
+			"node with a different --name", existing.Name, addr)
 	case restarted && p.opts.OnLoopback():
 		join.Ended = existing.Incarnation
 	}

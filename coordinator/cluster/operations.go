@@ -61,7 +61,8 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 }
 
 // errReducesReplication refuses a move. See catalog.State.MoveReducesReplication.
-var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry when `troupe cluster status` shows that its replicas are in sync")
+var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry " +
+	"when `troupe cluster status` shows that its replicas are in sync")
 
 // Move starts moving a shard. If the target has just joined, it waits a few seconds for the target's replicas to be in
 // sync.

@@ -53,7 +53,8 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 		}
 	}
 	leader := g.nodes[0]
-	if settings := (PendingNode{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") || len(leader.Topology().Members) != 2 {
+	if settings := (PendingNode{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") ||
+		len(leader.Topology().Members) != 2 {
 		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Topology().Members)
 	}
 }

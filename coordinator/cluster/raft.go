@@ -213,7 +213,8 @@ func (g *raftGroup) quorumProgress() string {
 		return progress
 	}
 	slices.Sort(absent)
-	return fmt.Sprintf("the catalog needs %d of its %d voters, but %s missing: %s. If that is permanent, run `troupe cluster recover`",
+	return fmt.Sprintf("the catalog needs %d of its %d voters, but %s missing: %s. If that is permanent, run `troupe "+
+		"cluster recover`",
 		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
 }
 

@@ -22,7 +22,8 @@ import (
 // with their data.
 
 var (
-	errHasQuorum          = errors.New("the cluster has quorum, so there is nothing to recover: to remove a node that is permanently down, run `troupe cluster remove NODE`")
+	errHasQuorum = errors.New("the cluster has quorum, so there is nothing to recover: to remove a node " +
+		"that is permanently down, run `troupe cluster remove NODE`")
 	errElecting           = errors.New("a quorum of voters is up again and is electing a catalog leader")
 	errRecoveryInProgress = errors.New("a recovery is already in progress")
 	errNoCatalog          = errors.New("this node has no copy of the catalog: run the command against a node that does")
@@ -133,7 +134,8 @@ func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
 		to := rc.net.actorAddr(&others[i].Member)
 		b, err := rc.net.transport.Request(ctx, to, kindLogPosition, nil)
 		if err != nil {
-			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that node to recover without it",
+			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that "+
+				"node to recover without it",
 				others[i].Name, err)
 		}
 		d := decoder{b: b}
@@ -211,7 +213,8 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, to *membership.Me
 	case d.bad:
 		return errMalformed
 	case belongs == 0:
-		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node to rejoin empty")
+		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node " +
+			"to rejoin empty")
 	}
 	rc.raft.runner().Stop()
 	for _, group := range rc.self.dir.log.Groups() {

@@ -61,7 +61,8 @@ func TestRecover(t *testing.T) {
 	}
 	left := g.nodes[3:]
 	g.wait("quorum to be lost", func() bool {
-		return left[0].recoverer.checkQuorumLost() == nil && left[1].recoverer.checkQuorumLost() == nil && len(left[0].Missing().Nodes) == 3
+		return left[0].recoverer.checkQuorumLost() == nil && left[1].recoverer.checkQuorumLost() == nil &&
+			len(left[0].Missing().Nodes) == 3
 	})
 	if m := left[0].Missing(); m.Shards+left[0].ShardCount()+left[1].ShardCount() != 12 {
 		t.Errorf("missing: %+v", m)
@@ -89,7 +90,9 @@ func TestRecover(t *testing.T) {
 	g.waitAll("the new node to join", func(n *node) bool { return ownsAll(n, "n4", "n5", "n6") })
 
 	g.start(g.nodes[0].o)
-	g.wait("the lost node to rejoin", func() bool { return ownsAll(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves() })
+	g.wait("the lost node to rejoin", func() bool {
+		return ownsAll(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves()
+	})
 	if id := g.nodes[6].Topology().ClusterID; id != after.ClusterID {
 		t.Errorf("the returning node is in cluster %s", id)
 	}
@@ -107,7 +110,9 @@ func TestRecoverLearner(t *testing.T) {
 	}
 	g.leader().stop()
 	left := g.up()[0]
-	g.wait("quorum to be lost", func() bool { return left.recoverer.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1 })
+	g.wait("quorum to be lost", func() bool {
+		return left.recoverer.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1
+	})
 	if err := left.Leave(testContext(t), false); err == nil {
 		t.Error("Leave succeeded without a quorum")
 	}
@@ -115,5 +120,7 @@ func TestRecoverLearner(t *testing.T) {
 	if err := left.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	g.waitAll("a single-node cluster", func(n *node) bool { return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12 })
+	g.waitAll("a single-node cluster", func(n *node) bool {
+		return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12
+	})
 }

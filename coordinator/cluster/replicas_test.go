@@ -41,7 +41,9 @@ func (g *group) pauseMoves() {
 		g.t.Fatal(err)
 	}
 	g.waitAll("all moves to finish", func(n *node) bool {
-		return !slices.ContainsFunc(n.Topology().Assignments, func(p topology.Assignment) bool { return p.MoveTarget != 0 })
+		return !slices.ContainsFunc(n.Topology().Assignments, func(p topology.Assignment) bool {
+			return p.MoveTarget != 0
+		})
 	})
 }
 
@@ -64,7 +66,8 @@ func TestFailover(t *testing.T) {
 	if err := lost.DropReplica(testContext(t), other.asReplica(), false, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := lost.AddReplica(testContext(t), other.asReplica(), lost.shards()[1:]); !errors.Is(err, catalog.ShardMissing) {
+	if err := lost.AddReplica(testContext(t), other.asReplica(), lost.shards()[1:]); !errors.Is(err,
+		catalog.ShardMissing) {
 		t.Error("adding a replica that lacks a shard:", err)
 	}
 	was := lost.Topology().LocalMember()
@@ -75,7 +78,8 @@ func TestFailover(t *testing.T) {
 	}
 	g.wait("the failover", func() bool { return failedOver(candidate) && failedOver(other) })
 	d := candidate.Topology()
-	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != topology.Down {
+	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID ||
+		d.Member(was.Number).State != topology.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := candidate.MarkReplicated(testContext(t), candidate.shards()); err != nil {
@@ -86,13 +90,15 @@ func TestFailover(t *testing.T) {
 	}
 	g.partition(lost, false)
 	g.wait("the partitioned node to be superseded", lost.isSuperseded)
-	if err := lost.DropReplica(testContext(t), candidate.asReplica(), false, false); !errors.Is(err, errIncarnationEnded) {
+	if err := lost.DropReplica(testContext(t), candidate.asReplica(), false, false); !errors.Is(err,
+		errIncarnationEnded) {
 		t.Error("DropReplica on a superseded incarnation:", err)
 	}
 	o := g.restartOptions(lost, false)
 	o.GossipPort, o.ActorPort = freePort(t), freePort(t)
 	n := g.start(o)
-	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID || n.ShardCount() != 0 {
+	if now := n.Topology().LocalMember(); now.Number != was.Number || now.IncarnationID == was.IncarnationID ||
+		n.ShardCount() != 0 {
 		t.Errorf("member is %+v, was %+v", now, was)
 	}
 	g.oneCluster(3)
@@ -117,7 +123,8 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	g.wait("the shards to reach the disk", func() bool { return len(disk.StoredShards()) == 6 })
 	n = g.start(g.restartOptions(n, true))
 	d := n.Topology()
-	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 || !n.log.contains("outdated data moved aside") {
+	if shardCount(d, d.Self) != 0 || shardCount(d, g.nodes[0].Topology().Self) != 12 ||
+		!n.log.contains("outdated data moved aside") {
 		t.Errorf("%+v\n%s", d.Assignments, n.log.text.String())
 	}
 }

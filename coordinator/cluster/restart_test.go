@@ -62,7 +62,8 @@ func TestRestartWithDirectory(t *testing.T) {
 		if n.self.id != was || now.ClusterID != before.ClusterID || now.Epoch <= before.Epoch {
 			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.self.id, was, now.Epoch, before.Epoch)
 		}
-		if now.LocalMember().Incarnation == before.LocalMember().Incarnation || now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
+		if now.LocalMember().Incarnation == before.LocalMember().Incarnation ||
+			now.Assignments[0].Epoch <= before.Assignments[0].Epoch {
 			t.Error("the catalog did not record the new incarnation")
 		}
 		if n.settings["maxmemory"] != "7" {
@@ -212,15 +213,22 @@ func TestLostData(t *testing.T) {
 	})
 	// The leader is the node that will stop, so wait until the other voters have the counts too.
 	for _, m := range g.nodes[1:] {
-		g.wait("the key counts to reach the voters", func() bool { r := m.reports.leaderReport(); return r.Keys[11] == 111 })
+		g.wait("the key counts to reach the voters", func() bool {
+			r := m.reports.leaderReport()
+			return r.Keys[11] == 111
+		})
 	}
 	g.start(g.restartOptions(n, false))
 	primary := func(d *topology.Topology, lost bool) bool {
-		return slices.IndexFunc(d.Assignments, func(p topology.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
+		return slices.IndexFunc(d.Assignments, func(p topology.Assignment) bool {
+			return (p.LostKeys > 0 && p.LostAt > 0) != lost
+		}) < 0
 	}
 	g.waitAll("the loss", func(m *node) bool { return primary(m.Topology(), true) })
 	for _, m := range g.up() {
-		g.wait("a message about the loss", func() bool { return m.log.contains("data lost") && m.log.contains("keys=1266") })
+		g.wait("a message about the loss", func() bool {
+			return m.log.contains("data lost") && m.log.contains("keys=1266")
+		})
 	}
 }
 

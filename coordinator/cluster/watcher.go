@@ -243,7 +243,8 @@ func shardCount(d *topology.Topology, n topology.MemberNumber) (shards int) {
 }
 
 // errRemoved means that the cluster removed this node while it was running with data on its disk.
-var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and rejoin empty")
+var errRemoved = errors.New("this node was removed from the cluster: restart it to move its outdated data aside and " +
+	"rejoin empty")
 
 // wasRemoved reports whether a running node with shards on its disk has just been removed from the catalog. It also
 // stops the node from rejoining automatically, which would discard those shards.

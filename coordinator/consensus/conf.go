@@ -33,7 +33,9 @@ type Conf struct {
 }
 
 func confOf(c *pb.ConfState) Conf {
-	return Conf{sorted(c.GetVoters()), sorted(c.GetLearners()), sorted(c.GetVotersOutgoing()), sorted(c.GetLearnersNext())}
+	return Conf{
+		sorted(c.GetVoters()), sorted(c.GetLearners()), sorted(c.GetVotersOutgoing()), sorted(c.GetLearnersNext()),
+	}
 }
 
 func sorted(ids []uint64) []uint64 {
@@ -67,7 +69,8 @@ func (c Conf) check() error {
 		return invalidMessage("invalid group size: %d voters among %d nodes", len(c.Voters), len(both))
 	case both[0] == 0 || len(slices.Compact(both)) != len(c.Voters)+len(c.Learners):
 		return invalidMessage("duplicate or zero node ID")
-	case len(slices.Compact(slices.Clone(c.Outgoing))) != len(c.Outgoing) || len(slices.Compact(slices.Clone(c.LearnersNext))) != len(c.LearnersNext):
+	case len(slices.Compact(slices.Clone(c.Outgoing))) != len(c.Outgoing) ||
+		len(slices.Compact(slices.Clone(c.LearnersNext))) != len(c.LearnersNext):
 		return invalidMessage("duplicate node ID")
 	}
 	for _, id := range c.LearnersNext {
@@ -161,7 +164,8 @@ func (r *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 		valid = false
 	}
 	if !valid {
-		return nil, fmt.Errorf("%w: change kind %d for node %d, with voters %v and learners %v", ErrInvalidChange, c.Kind, c.ID, r.conf.Voters, r.conf.Learners)
+		return nil, fmt.Errorf("%w: change kind %d for node %d, with voters %v and learners %v",
+			ErrInvalidChange, c.Kind, c.ID, r.conf.Voters, r.conf.Learners)
 	}
 	return &pb.ConfChangeSingle{Type: kind.Enum(), NodeId: &c.ID}, nil
 }

@@ -236,7 +236,8 @@ func (r *Node) Status() Status {
 	lastTerm, _ := r.store.Term(last)
 	return Status{
 		ID: r.cfg.ID, Term: r.term, Leader: r.lead, IsLeader: r.isLeader(), Settled: r.settled(),
-		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm, Snapshot: r.snapshotIndex,
+		Applied: r.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
+		Snapshot: r.snapshotIndex,
 		LogBytes: r.keptBytes + r.bytesSince, Oversize: r.oversize, Conf: r.conf, Peers: r.peers(),
 	}
 }

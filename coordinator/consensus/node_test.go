@@ -177,7 +177,9 @@ func TestReadAfterRestart(t *testing.T) {
 			w.nodes[1].r.Tick()
 		}
 		reads := w.stats.Reads
-		w.until("the reads", func() bool { return w.stats.Reads > reads && len(w.nodes[1].pending)+len(w.nodes[2].pending) == 0 })
+		w.until("the reads", func() bool {
+			return w.stats.Reads > reads && len(w.nodes[1].pending)+len(w.nodes[2].pending) == 0
+		})
 	}
 }
 
@@ -299,7 +301,9 @@ func TestDeterminism(t *testing.T) {
 		for range 1500 {
 			a.step()
 			b.step()
-			if !slices.EqualFunc(a.net, b.net, func(x, y envelope) bool { return x.to == y.to && bytes.Equal(x.data, y.data) }) {
+			if !slices.EqualFunc(a.net, b.net, func(x, y envelope) bool {
+				return x.to == y.to && bytes.Equal(x.data, y.data)
+			}) {
 				t.Fatalf("seed %d: two runs diverged", seed)
 			}
 		}
@@ -384,7 +388,8 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		}
 		s, segments := r.Status(), log.Stats().Segments
 		if (s.Last+1-s.First)*size > limit || s.LogBytes > limit || segments > 4 {
-			t.Fatalf("the log has entries %d to %d, with %d bytes in %d segments", s.First, s.Last, s.LogBytes, segments)
+			t.Fatalf("the log has entries %d to %d, with %d bytes in %d segments",
+				s.First, s.Last, s.LogBytes, segments)
 		}
 		if _, err := r.Propose(make([]byte, size)); err != nil {
 			t.Fatal(err)

@@ -189,12 +189,14 @@ func (r *Node) freshSnapshot() (*pb.Snapshot, error) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	index, term := r.applied, r.appliedTerm
-	return &pb.Snapshot{Data: data, Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: r.confState}}, nil
+	return &pb.Snapshot{Data: data, Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: r.confState}},
+		nil
 }
 
 // compact snapshots the machine if that is due, and trims the log. The snapshot is saved with the next Ready.
 func (r *Node) compact() error {
-	if r.applied-r.snapshotAttemptIndex < r.cfg.SnapshotEvery && (r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.snapshotAttemptIndex) {
+	if r.applied-r.snapshotAttemptIndex < r.cfg.SnapshotEvery &&
+		(r.bytesSince < r.cfg.SnapshotBytes || r.applied == r.snapshotAttemptIndex) {
 		return nil
 	}
 	r.snapshotAttemptIndex, r.bytesSince, r.keptBytes = r.applied, 0, r.keptBytes+r.bytesSince

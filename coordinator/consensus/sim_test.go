@@ -129,7 +129,8 @@ func (w *world) change() {
 	switch {
 	case err == nil:
 		n.pending[ticket] = pending{data: "change"}
-	case changes == nil && errors.Is(err, ErrInvalidChange), errors.Is(err, ErrChangeInProgress), errors.Is(err, ErrLearnerBehind), errors.Is(err, ErrOverloaded):
+	case changes == nil && errors.Is(err, ErrInvalidChange), errors.Is(err, ErrChangeInProgress),
+		errors.Is(err, ErrLearnerBehind), errors.Is(err, ErrOverloaded):
 	default:
 		w.fail("node %d: %v", n.id, err)
 	}
@@ -245,8 +246,9 @@ func TestSeeds(t *testing.T) {
 		all.Most = max(all.Most, s.Most)
 	}
 	t.Logf("%+v", all)
-	if *seeds >= 200 && (all.Crashes < 200 || all.Torn == 0 || all.Restored < 500 || all.Changes < 1000 || all.Joint == 0 ||
-		all.Dropped == 0 || all.Reads < 1000 || all.Terms < 500 || all.Most < 5) {
+	if *seeds >= 200 &&
+		(all.Crashes < 200 || all.Torn == 0 || all.Restored < 500 || all.Changes < 1000 || all.Joint == 0 ||
+			all.Dropped == 0 || all.Reads < 1000 || all.Terms < 500 || all.Most < 5) {
 		t.Error("the seeds did not cover all scenarios")
 	}
 }

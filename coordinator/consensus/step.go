@@ -32,7 +32,8 @@ func (r *Node) Step(msg []byte) error {
 	if m.GetType() == pb.MsgReadIndex && !r.settled() {
 		return nil // See requestReadIndex. The sender will retry.
 	}
-	if err := r.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
+	if err := r.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) &&
+		!errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("consensus: %w", err)
 	}
 	r.observe()
@@ -70,7 +71,8 @@ func (r *Node) validate(m *pb.Message) error {
 	case pb.MsgHeartbeat:
 		// A leader sends a commit index only up to what this node has acknowledged.
 		if m.GetCommit() > last {
-			return invalidMessage("commit index %d is beyond the last log index %d: the log may have been lost", m.GetCommit(), last)
+			return invalidMessage("commit index %d is beyond the last log index %d: the log may have been lost",
+				m.GetCommit(), last)
 		}
 	case pb.MsgAppResp:
 		if r.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == r.term {

@@ -52,10 +52,12 @@ func newStorage(state *wal.State, conf *pb.ConfState) (*storage, error) {
 	hard.Commit = max(hard.Commit, state.Snapshot.Index) // The commit index is not always synced.
 	switch {
 	case len(entries) > 0 && entries[0].Index != index+1:
-		return nil, fmt.Errorf("%w: log starts at index %d, but the snapshot ends at %d", wal.ErrCorrupt, entries[0].Index, index)
+		return nil, fmt.Errorf("%w: log starts at index %d, but the snapshot ends at %d",
+			wal.ErrCorrupt, entries[0].Index, index)
 	case last < state.Snapshot.Index || hard.Commit > last:
-		return nil, fmt.Errorf("%w: log ends at index %d, before the snapshot at %d or the commit index %d", wal.ErrCorrupt,
-			last, state.Snapshot.Index, hard.Commit)
+		return nil,
+			fmt.Errorf("%w: log ends at index %d, before the snapshot at %d or the commit index %d", wal.ErrCorrupt,
+				last, state.Snapshot.Index, hard.Commit)
 	}
 	err := s.ApplySnapshot(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}})
 	if err == nil {

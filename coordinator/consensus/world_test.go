@@ -154,7 +154,9 @@ func (n *node) start(bootstrap bool) {
 		}
 	}
 	if err == nil {
-		n.r, err = New(Config{ID: n.id, Machine: n.m, State: state, Seed: w.rnd.Uint64(), SnapshotEvery: 25, KeepEntries: 6})
+		n.r, err = New(Config{
+			ID: n.id, Machine: n.m, State: state, Seed: w.rnd.Uint64(), SnapshotEvery: 25, KeepEntries: 6,
+		})
 	}
 	if err != nil {
 		w.fail("node %d: %v", n.id, err)
@@ -230,7 +232,8 @@ func (n *node) outcomes(all []Outcome) {
 		case p.data == "read":
 			w.stats.Reads++
 			if o.Err != nil || n.m.last < p.index {
-				w.fail("node %d: read at index %d, but %d was applied before it started (%v)", n.id, n.m.last, p.index, o.Err)
+				w.fail("node %d: read at index %d, but %d was applied before it started (%v)",
+					n.id, n.m.last, p.index, o.Err)
 			}
 		case p.data == "change":
 			if o.Err == nil {

@@ -25,15 +25,21 @@ func TestOutcomeOf(t *testing.T) {
 	}{
 		{"unchanged", moving, Undecided},
 		{"committed", committed, Committed},
-		{"committed, and moving again", topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
+		{"committed, and moving again",
+			topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
 		{"aborted", aborted, Aborted},
-		{"aborted, and another move started", topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
+		{"aborted, and another move started",
+			topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
 		{"source restarted", topology.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
-		{"source removed, target gets the shard empty", topology.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
-		{"source removed without loss of keys", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
+		{"source removed, target gets the shard empty", topology.Assignment{Primary: 2, Epoch: 6, LostAt: 99},
+			Superseded},
+		{"source removed without loss of keys", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3},
+			Superseded},
 		{"failover to the target", topology.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
-		{"switchover to the target", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
-		{"source removed, a third member gets the shard", topology.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
+		{"switchover to the target",
+			topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
+		{"source removed, a third member gets the shard", topology.Assignment{Primary: 3, Epoch: 6, LostAt: 3},
+			Superseded},
 		{"several epochs later", topology.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
 	} {
 		if got := OutcomeOf(moving, c.now); got != c.want {
@@ -48,7 +54,8 @@ func describe(actions []Action) string {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
-			kind := map[FrameKind]string{FrameChunk: "chunk", FrameAck: "ack", FrameReady: "ready", FrameRefuse: "refuse"}[a.Frame.Kind]
+			kind := map[FrameKind]string{FrameChunk: "chunk", FrameAck: "ack", FrameReady: "ready",
+				FrameRefuse: "refuse"}[a.Frame.Kind]
 			parts = append(parts, fmt.Sprint(kind, " ", a.Frame.Seq))
 		case ProposeAbort:
 			parts = append(parts, "abort: "+a.Reason)
@@ -185,7 +192,8 @@ func TestSourceThrottles(t *testing.T) {
 	expect(t, "backlog above half", chunk(plenty, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
 	expect(t, "less", chunk(plenty, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
-	expect(t, "backlog over the limit again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
+	expect(t, "backlog over the limit again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout),
+		"chunk 4, Seal, ExportChunk")
 	expect(t, "seal timer restarts", s.Tick(3+SealTimeout, ThrottleBacklog), "")
 	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
 	expect(t, "only changes remain", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
@@ -201,7 +209,8 @@ func TestSourceUnresponsiveTarget(t *testing.T) {
 	expect(t, "backlog over the limit", s.Tick(2, ThrottleBacklog+1), "Seal")
 	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
 	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
-	expect(t, "backlog over the maximum", s.Tick(3+ResendAfter, MaxBacklog+1), "abort: the target cannot keep up with writes")
+	expect(t, "backlog over the maximum", s.Tick(3+ResendAfter, MaxBacklog+1),
+		"abort: the target cannot keep up with writes")
 }
 
 // TestSourceLockedKeys verifies that the shard is sealed when sagas hold the remaining keys for too long.

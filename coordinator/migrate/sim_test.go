@@ -75,7 +75,8 @@ func (nopEffects) Respond(*engine.SagaResponse)             {}
 // boot starts a new incarnation of a node, with its shard closed and empty.
 func (w *world) boot(n *node) {
 	n.e = engine.New(engine.Options{
-		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: nopEffects{}, Config: engine.DefaultConfig(),
+		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: nopEffects{},
+		Config: engine.DefaultConfig(),
 	})
 	n.e.SetCoordinators(0, nopEffects{})
 	n.e.Close()
@@ -417,7 +418,8 @@ func (w *world) finish() {
 	for range 100_000 {
 		w.step()
 		a, b := w.nodes[1], w.nodes[2]
-		if w.assigned.MoveID == 0 && a.seen == len(w.versions)-1 && b.seen == a.seen && a.source == nil && b.source == nil &&
+		if w.assigned.MoveID == 0 && a.seen == len(w.versions)-1 && b.seen == a.seen && a.source == nil &&
+			b.source == nil &&
 			a.target == nil && b.target == nil && len(a.todo)+len(b.todo) == 0 {
 			w.check()
 			return

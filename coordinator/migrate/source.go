@@ -89,7 +89,9 @@ type Status struct {
 
 // Status returns the move's progress.
 func (s *Source) Status() Status {
-	return Status{s.shard, s.initial.MoveID, s.initial.MoveTarget, phaseNames[s.phase], s.abortReason, s.progress, len(s.unacked)}
+	return Status{
+		s.shard, s.initial.MoveID, s.initial.MoveTarget, phaseNames[s.phase], s.abortReason, s.progress, len(s.unacked),
+	}
 }
 
 // Chunk receives the result of an ExportChunk action, and the export's progress after it.

@@ -51,7 +51,8 @@ func newFlood(t *testing.T, keys, size int) *flood {
 	f.set, _ = table.Resolve([][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 	for _, e := range []**engine.Engine{&f.from, &f.to} {
 		*e = engine.New(engine.Options{
-			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: nopEffects{}, Config: engine.DefaultConfig(),
+			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: nopEffects{},
+			Config: engine.DefaultConfig(),
 		})
 		(*e).SetCoordinators(0, nopEffects{})
 	}
@@ -149,7 +150,8 @@ func TestMoveUnderWriteLoad(t *testing.T) {
 				for budget += floodLink; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {
 					chunk := f.inFlight[0]
 					f.inFlight, budget = f.inFlight[1:], budget-len(chunk)
-					f.dispatch(f.target.Frame(&Frame{Kind: FrameChunk, Move: moving.MoveID, Seq: f.target.next, Body: chunk}))
+					f.dispatch(
+						f.target.Frame(&Frame{Kind: FrameChunk, Move: moving.MoveID, Seq: f.target.next, Body: chunk}))
 					f.work(t)
 				}
 				budget = min(budget, floodLink)

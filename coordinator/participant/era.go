@@ -139,7 +139,8 @@ func (p *participant) recycle() {
 	}
 	*p = participant{
 		response: engine.SagaResponse{Out: p.response.Out[:0], Ends: p.response.Ends[:0]}, branches: p.branches[:0],
-		round: round{offsets: p.offsets[:0]}, vote: vote{undecided: p.undecided[:0]}, logState: logState{locks: p.locks[:0]},
+		round: round{offsets: p.offsets[:0]}, vote: vote{undecided: p.undecided[:0]},
+		logState: logState{locks: p.locks[:0]},
 	}
 	participantPool.Put(p)
 }

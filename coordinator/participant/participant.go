@@ -91,7 +91,9 @@ func (p *participant) beginRound(o *engine.SagaRequest) []engine.Work {
 	if p.wasPrepared = p.prepared; len(o.Participants) > 0 {
 		p.prepared, p.undecided = true, append(p.undecided[:0], o.Participants...)
 	}
-	p.response = engine.SagaResponse{Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0]}
+	p.response = engine.SagaResponse{
+		Saga: p.saga, Attempt: p.attempt, Round: p.number, Out: p.response.Out[:0], Ends: p.response.Ends[:0],
+	}
 	return work
 }
 

@@ -38,7 +38,8 @@ type node struct {
 const coordinator = 9
 
 func newNet(t *testing.T) *net {
-	n := &net{t: t, now: 1_000_000, nodes: map[topology.IncarnationID]*node{}, status: map[topology.IncarnationID]Status{}, successors: map[topology.IncarnationID]topology.IncarnationID{}}
+	n := &net{t: t, now: 1_000_000, nodes: map[topology.IncarnationID]*node{},
+		status: map[topology.IncarnationID]Status{}, successors: map[topology.IncarnationID]topology.IncarnationID{}}
 	for _, p := range []topology.IncarnationID{1, 2} {
 		m := &node{net: n, self: p, busyShards: map[int]bool{}}
 		m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
@@ -52,7 +53,8 @@ func (n *node) Self() topology.IncarnationID { return n.self }
 func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 func (n *node) Do(t *engine.Task) {
-	name := map[engine.TaskKind]string{engine.TaskRun: "run", engine.TaskCommit: "commit", engine.TaskAbort: "abort", engine.TaskRetry: "retry", engine.TaskInDoubt: "doubt"}[t.Kind]
+	name := map[engine.TaskKind]string{engine.TaskRun: "run", engine.TaskCommit: "commit", engine.TaskAbort: "abort",
+		engine.TaskRetry: "retry", engine.TaskInDoubt: "doubt"}[t.Kind]
 	n.tasks = append(n.tasks, fmt.Sprint(name, " ", t.Shard))
 	switch {
 	case t.Kind != engine.TaskRun:
@@ -97,8 +99,9 @@ func text(a *engine.SagaResponse) string {
 		return ""
 	}
 	name := map[engine.ResponseKind]string{
-		engine.ResponseRan: "ran", engine.ResponseFailed: "failed", engine.ResponseWrongNode: "elsewhere", engine.ResponseCommitted: "committed",
-		engine.ResponseAborted: "aborted", engine.ResponseWaiting: "waits",
+		engine.ResponseRan: "ran", engine.ResponseFailed: "failed", engine.ResponseWrongNode: "elsewhere",
+		engine.ResponseCommitted: "committed",
+		engine.ResponseAborted:   "aborted", engine.ResponseWaiting: "waits",
 	}[a.Kind]
 	if a.Kind == engine.ResponseRan {
 		from := 0
@@ -249,8 +252,9 @@ func TestKnownCommitDecides(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []topology.IncarnationID{1, 2} {
 		n.nodes[p].Handle(&engine.SagaRequest{
-			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []topology.IncarnationID{1, 2, coordinator},
-			Work: []engine.Work{{Shard: 3, Epoch: 1}},
+			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now,
+			Participants: []topology.IncarnationID{1, 2, coordinator},
+			Work:         []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
 	n.end(2, engine.RequestCommit, 1)
@@ -277,7 +281,8 @@ func TestEras(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	if !n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
+	if !n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1,
+		EndOptions: engine.EndOptions{RetainOutcome: true}}).OutcomeRetained {
 		t.Error("the participant does not confirm that it retains the outcome")
 	}
 	n.end(1, engine.RequestCommit, 1) // a late duplicate of the earlier request
@@ -287,13 +292,20 @@ func TestEras(t *testing.T) {
 		for n.nodes[1].stripe(id) != n.nodes[1].stripe(7) {
 			id++
 		}
-		n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era, Work: []engine.Work{{Shard: 1, Epoch: 1}}})
-		n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true}})
+		n.nodes[1].Handle(&engine.SagaRequest{
+			Kind: engine.RequestRun, Saga: id, Attempt: 1, Round: 1, Era: era,
+			Work: []engine.Work{{Shard: 1, Epoch: 1}},
+		})
+		n.nodes[1].Handle(&engine.SagaRequest{
+			Kind: engine.RequestCommit, Saga: id, Attempt: 1, Era: era, EndOptions: engine.EndOptions{NoResponse: true},
+		})
 	}
 	if other(2); live() != 1 {
 		t.Fatal("a retained outcome was forgotten")
 	}
-	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true}})
+	n.nodes[1].Handle(&engine.SagaRequest{
+		Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Era: 2, EndOptions: engine.EndOptions{NoResponse: true},
+	})
 	if other(3); live() != 1 {
 		t.Fatal("the outcome was forgotten after one era")
 	}
@@ -308,8 +320,9 @@ func TestEras(t *testing.T) {
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
 	n.nodes[1].Handle(&engine.SagaRequest{
-		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []topology.IncarnationID{1, 2, coordinator},
-		Work: []engine.Work{{Shard: 3, Epoch: 1}},
+		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now,
+		Participants: []topology.IncarnationID{1, 2, coordinator},
+		Work:         []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.status[coordinator], n.status[2] = Down, Down
 	n.tick(resolveInterval)

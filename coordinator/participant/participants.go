@@ -70,7 +70,9 @@ type stripe struct {
 
 // New returns an empty set of participants. If incarnation is 0, they are the node's own. Otherwise they belong to a
 // failed incarnation of another node whose votes this node has adopted, and host.Self must return that incarnation.
-func New(host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID) *Participants {
+func New(
+	host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID,
+) *Participants {
 	n := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
 	n.onTaskDone = n.taskDone
 	for i := range n.stripes {
@@ -115,7 +117,9 @@ func (n *Participants) Handle(o *engine.SagaRequest) *engine.SagaResponse {
 		n.handleVote(s, o)
 	case engine.RequestDecline:
 		for i := range o.Work {
-			n.host.Do(&engine.Task{Kind: engine.TaskAbort, Saga: o.Saga, Now: o.Now, Work: engine.Work{Shard: o.Work[i].Shard}})
+			n.host.Do(&engine.Task{
+				Kind: engine.TaskAbort, Saga: o.Saga, Now: o.Now, Work: engine.Work{Shard: o.Work[i].Shard},
+			})
 		}
 	}
 	return nil
@@ -166,7 +170,9 @@ func (n *Participants) run(s *stripe, o *engine.SagaRequest) *engine.SagaRespons
 }
 
 // dispatch gives each shard its task.
-func (n *Participants) dispatch(s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work) *engine.SagaResponse {
+func (n *Participants) dispatch(
+	s *stripe, p *participant, o *engine.SagaRequest, work []engine.Work,
+) *engine.SagaResponse {
 	ended, prefetched := 0, 0
 	for i := range work {
 		if i == prefetched {
@@ -175,8 +181,9 @@ func (n *Participants) dispatch(s *stripe, p *participant, o *engine.SagaRequest
 		w, t := &work[i], &p.task
 		*t = engine.Task{
 			Saga: o.Saga, Attempt: o.Attempt, Now: o.Now, Work: *w, Round: o.Round, Index: i,
-			First: o.Round == 1 || !p.hasBranch(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly, DiscardReplies: o.DiscardReplies,
-			Limits: o.Limits, Done: n.onTaskDone,
+			First: o.Round == 1 || !p.hasBranch(w.Shard), Proto: o.Proto, ReadOnly: o.ReadOnly,
+			DiscardReplies: o.DiscardReplies,
+			Limits:         o.Limits, Done: n.onTaskDone,
 			Outcome: engine.Outcome{Out: p.response.Out, Ends: p.response.Ends, Budget: p.budget},
 		}
 		if t.First {

@@ -74,7 +74,8 @@ var errBadMetadata = errors.New("participant: prepare record is corrupt or has a
 
 // ParsePrepareRecord decodes the metadata of a prepare record in the log.
 func ParsePrepareRecord(id changelog.Saga, metadata []byte) (*PrepareRecord, error) {
-	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Incarnation: topology.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
+	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt,
+		Incarnation: topology.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
 	r := metadataReader{rest: metadata}
 	if version := r.uvarint(); version != metadataVersion {
 		return nil, errBadMetadata

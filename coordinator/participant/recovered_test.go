@@ -131,7 +131,8 @@ func TestOutcomeSurvivesRestart(t *testing.T) {
 	n.tick(outcomeRetention)
 	for _, m := range n.nodes {
 		if s := m.stripe(7); len(s.live) > 0 || len(s.committed) > 0 {
-			t.Errorf("incarnation %d still remembers %d participants and %d outcomes", m.self, len(s.live), len(s.committed))
+			t.Errorf("incarnation %d still remembers %d participants and %d outcomes",
+				m.self, len(s.live), len(s.committed))
 		}
 	}
 }
@@ -176,7 +177,8 @@ func TestParsePrepareRecord(t *testing.T) {
 	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
 		p, err := ParsePrepareRecord(r.Saga, r.Metadata)
-		if err != nil || !slices.Equal(p.Participants, []topology.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
+		if err != nil || !slices.Equal(p.Participants, []topology.IncarnationID{1, 2}) || len(p.Locks) != 2 ||
+			len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
 			t.Errorf("%+v, %v", p, err)
 		}
 		for i := range r.Metadata {

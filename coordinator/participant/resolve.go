@@ -263,7 +263,8 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.I
 	if decided {
 		s.finish(n, p, p.state, true)
 	}
-	ask, o := slices.Clone(p.undecided), engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
+	ask, o := slices.Clone(p.undecided),
+		engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
 	var doubt []engine.Work
 	if cut := n.anyHasStatus(Partitioned, ask); !decided && (cut || n.anyHasStatus(Down, ask)) {
 		if cut { // A partitioned node has already been waited for.

@@ -31,13 +31,18 @@ func (concurrentHost) Log() *changelog.Log {
 // then reused by another saga, which the request must not touch.
 func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
-	n := New(concurrentHost{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID { return topology.IncarnationID(id / sagas) })
+	n := New(concurrentHost{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID {
+		return topology.IncarnationID(id / sagas)
+	})
 	var all sync.WaitGroup
 	for c := range engine.SagaID(coordinators) {
 		all.Go(func() {
 			for attempt := range uint32(100) {
 				for i := range engine.SagaID(sagas) {
-					o := engine.SagaRequest{Saga: (c+1)*sagas + (i+engine.SagaID(attempt)*37)%sagas, Attempt: uint64(attempt + 1), Round: 1, Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}}}
+					o := engine.SagaRequest{
+						Saga: (c+1)*sagas + (i+engine.SagaID(attempt)*37)%sagas, Attempt: uint64(attempt + 1), Round: 1,
+						Era: 2 * attempt, Work: []engine.Work{{Shard: 1, Epoch: 1}},
+					}
 					for _, o.Kind = range []engine.RequestKind{engine.RequestRun, engine.RequestAbort} {
 						n.Handle(&o)
 					}
@@ -55,7 +60,9 @@ func TestListedParticipantIsNotReused(t *testing.T) {
 	at := n.nodes[1]
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	at.Handle(&engine.SagaRequest{Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true}})
+	at.Handle(&engine.SagaRequest{
+		Kind: engine.RequestCommit, Saga: 7, Attempt: 1, Now: n.now, EndOptions: engine.EndOptions{RetainOutcome: true},
+	})
 	at.Handle(&engine.SagaRequest{Kind: engine.RequestResolve, Saga: 7, Attempt: 1, Now: n.now})
 	n.tick(outcomeRetention)
 	n.run(1, 2, 1, true, 3)

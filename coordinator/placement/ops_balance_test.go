@@ -16,7 +16,8 @@ func TestOpsBalanceTerminates(t *testing.T) {
 			members[i].Number = topology.MemberNumber(i + 1)
 		}
 		for i := range shards {
-			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "work")}
+			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"),
+				OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "work")}
 		}
 		apply := func(moves []Move) bool {
 			for _, m := range moves {
@@ -34,9 +35,11 @@ func TestOpsBalanceTerminates(t *testing.T) {
 		}
 		for apply(Plan(shards, members, 64)) {
 		}
-		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round, before = round+1, busiest() {
+		for round, before := 0, busiest(); apply(PlanOpsBalance(shards, members, 64, 100)); round, before = round+
+			1, busiest() {
 			if undone := Plan(shards, members, 64); len(undone) > 0 || busiest() > before || round > 100 {
-				t.Fatalf("round %d: the highest rate is %d, was %d, and Plan returns %v", round, busiest(), before, undone)
+				t.Fatalf("round %d: the highest rate is %d, was %d, and Plan returns %v",
+					round, busiest(), before, undone)
 			}
 		}
 	})

@@ -157,7 +157,9 @@ func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
 }
 
 func (p *planner) node(n topology.MemberNumber) *node {
-	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n topology.MemberNumber) int { return cmp.Compare(a.Number, n) })
+	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n topology.MemberNumber) int {
+		return cmp.Compare(a.Number, n)
+	})
 	return p.nodes[i]
 }
 
@@ -213,7 +215,8 @@ func (n *node) precedes(o *node, each int) bool {
 func (p *planner) place(m Move) {
 	var best *node
 	for _, n := range p.nodes {
-		if n.deficit() > 0 && (best == nil || n.load < best.load || n.load == best.load && n.deficit() > best.deficit()) {
+		if n.deficit() > 0 &&
+			(best == nil || n.load < best.load || n.load == best.load && n.deficit() > best.deficit()) {
 			best = n
 		}
 	}

@@ -89,14 +89,17 @@ func TestPlan(t *testing.T) {
 		{"down member keeps its shards", shardsOn(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
 		{"orphans move first", shardsOn(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
 		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
-		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
-		{"heaviest first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
+		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving),
+			"1:1>2 evacuate"},
+		{"heaviest first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""),
+			"1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
 		{"best-fitting shard", weighed(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
 		{"exchange", weighed(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 load, 2:2>1 load"},
 		{"extra shard moves alone", weighed(shardsOn(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 load"},
 		{"small imbalance", weighed(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
 		{"one huge shard", weighed(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
-		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"), "0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
+		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"),
+			"0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
 	} {
 		var got []string
 		for _, m := range Plan(c.shards, c.members, 0) {
@@ -116,7 +119,8 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 		members[i] = Member{
 			Number: topology.MemberNumber(2*i + 1),
 			Zone:   rapid.SampledFrom([]string{"a", "a", "a", "b", "c"}).Draw(t, "zone"),
-			State:  rapid.SampledFrom([]topology.State{topology.Up, topology.Up, topology.Up, topology.Leaving, topology.Down}).Draw(t, "state"),
+			State: rapid.SampledFrom([]topology.State{topology.Up, topology.Up, topology.Up, topology.Leaving,
+				topology.Down}).Draw(t, "state"),
 		}
 	}
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
@@ -210,7 +214,8 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 			return n
 		}
 
-		joined := append(slices.Clone(members), Member{Number: 2, Zone: rapid.SampledFrom([]string{"a", "b", "z"}).Draw(t, "new zone")})
+		joined := append(slices.Clone(members),
+			Member{Number: 2, Zone: rapid.SampledFrom([]string{"a", "b", "z"}).Draw(t, "new zone")})
 		share := (len(shards) + len(joined) - 1) / len(joined)
 		if moves := Plan(shards, joined, 0); due(moves) > share {
 			t.Fatalf("a join causes moves %v, but its share is %d", moves, share)
@@ -277,7 +282,8 @@ func TestLoadIsBalanced(t *testing.T) {
 		slack := max(minDiff, total/int64(len(members))/LoadSlack)
 		with, without := spread(loads(placed), members), spread(loads(unweighed), members)
 		if with > max(without, heaviest)+slack {
-			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d", with, without, heaviest)
+			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d",
+				with, without, heaviest)
 		}
 	})
 }

@@ -17,7 +17,9 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 		return nil
 	}
 	used := map[string]int{order[at].Zone: 1}
-	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *topology.Member) bool { return m.State != topology.Up && !m.Restarting })
+	next := slices.DeleteFunc(slices.Concat(order[at+1:], order[:at]), func(m *topology.Member) bool {
+		return m.State != topology.Up && !m.Restarting
+	})
 	for len(replicas) < count && len(next) > 0 {
 		best := 0
 		for i, m := range next {
@@ -49,7 +51,8 @@ func CanDropReplica(d *topology.Topology, replica *topology.Member, ready bool) 
 		return replicaToEvict(d, me) == replica.Number
 	}
 	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
-		relies := m.Number == me.Number || m.State == topology.Up && m.HasInSyncReplica(me) && m.HasInSyncReplica(replica)
+		relies := m.Number == me.Number ||
+			m.State == topology.Up && m.HasInSyncReplica(me) && m.HasInSyncReplica(replica)
 		return relies && !hasChainedReplicas(d, &m)
 	})
 }
@@ -58,7 +61,8 @@ func CanDropReplica(d *topology.Topology, replica *topology.Member, ready bool) 
 // there is none.
 func replicaToEvict(d *topology.Topology, m *topology.Member) topology.MemberNumber {
 	wanted := Replicas(d.Members, m.Number, d.ReplicationFactor-1)
-	if slices.Contains(m.InSync[:], topology.Replica{}) || !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
+	if slices.Contains(m.InSync[:], topology.Replica{}) ||
+		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) }) {
 		return 0
 	}
 	for _, c := range m.InSync {
@@ -76,7 +80,8 @@ func hasChainedReplicas(d *topology.Topology, m *topology.Member) bool {
 	for _, n := range wanted {
 		candidate := d.Member(n)
 		holds := func(n topology.MemberNumber) bool {
-			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) && candidate.HasInSyncReplica(d.Member(n))
+			return slices.Contains(wanted, n) && m.HasInSyncReplica(d.Member(n)) &&
+				candidate.HasInSyncReplica(d.Member(n))
 		}
 		if m.HasInSyncReplica(candidate) && slices.ContainsFunc(Replicas(d.Members, n, d.ReplicationFactor-1), holds) {
 			return true

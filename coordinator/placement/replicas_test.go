@@ -80,7 +80,8 @@ func TestReplicasAreSpread(t *testing.T) {
 				seen[members[p-1].Zone] = true
 			}
 			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
-			if len(unique) != min(replicaCount, len(members)-1) || slices.Contains(unique, members[i].Number) || len(seen) != min(zones, replicaCount+1) {
+			if len(unique) != min(replicaCount, len(members)-1) || slices.Contains(unique, members[i].Number) ||
+				len(seen) != min(zones, replicaCount+1) {
 				t.Fatalf("%s: the replicas of member %d are %v", text, i+1, replicas)
 			}
 		}
@@ -94,7 +95,8 @@ func TestReplicasAreSpread(t *testing.T) {
 		}
 		more, changed := parseMembers(text+"a"), 0
 		for i := range members {
-			if !slices.Equal(Replicas(members, members[i].Number, replicaCount), Replicas(more, members[i].Number, replicaCount)) {
+			if !slices.Equal(Replicas(members, members[i].Number, replicaCount),
+				Replicas(more, members[i].Number, replicaCount)) {
 				changed++
 			}
 		}

@@ -25,13 +25,16 @@ func TestReplicasAreChained(t *testing.T) {
 		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(most+1) {
 			sizes = append(sizes, rest%(most+1))
 			for range sizes[zone] {
-				members = append(members, topology.Member{Number: topology.MemberNumber(len(members) + 1), Zone: fmt.Sprint(zone), Status: topology.Status{State: topology.Up}})
+				members = append(members, topology.Member{Number: topology.MemberNumber(len(members) + 1),
+					Zone: fmt.Sprint(zone), Status: topology.Status{State: topology.Up}})
 			}
 		}
 		for _, m := range members {
 			p := Replicas(members, m.Number, 2)
-			if len(p) == 2 && !slices.Contains(Replicas(members, p[0], 2), p[1]) && !slices.Contains(Replicas(members, p[1], 2), p[0]) {
-				t.Fatalf("zone sizes %v: member %d has replicas %v, and neither replicates to the other", sizes, m.Number, p)
+			if len(p) == 2 && !slices.Contains(Replicas(members, p[0], 2), p[1]) &&
+				!slices.Contains(Replicas(members, p[1], 2), p[0]) {
+				t.Fatalf("zone sizes %v: member %d has replicas %v, and neither replicates to the other",
+					sizes, m.Number, p)
 			}
 		}
 	}
@@ -45,7 +48,9 @@ func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	c.Self = self
 	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
 	at := topology.Replica{Member: other, IncarnationID: replica.IncarnationID}
-	ready := !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !me.HasInSyncReplica(c.Member(n)) })
+	ready := !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool {
+		return !me.HasInSyncReplica(c.Member(n))
+	})
 	switch free := slices.Index(me.InSync[:], topology.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
 		me.InSync[free] = at
@@ -61,7 +66,9 @@ func (c *ringSim) step(self, other topology.MemberNumber) bool {
 func (c *ringSim) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
 	for more := true; more; {
-		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(topology.MemberNumber(1+i/n), topology.MemberNumber(1+i%n)) })
+		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool {
+			return c.step(topology.MemberNumber(1+i/n), topology.MemberNumber(1+i%n))
+		})
 		check()
 	}
 }
@@ -86,21 +93,26 @@ func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
 		n := c.ReplicationFactor + 1 + random.IntN(4)
 		joiner := topology.MemberNumber(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
-			c.Members = append(c.Members, topology.Member{Number: topology.MemberNumber(i), IncarnationID: topology.IncarnationID(i), Status: topology.Status{State: topology.Up}})
+			c.Members = append(c.Members, topology.Member{Number: topology.MemberNumber(i),
+				IncarnationID: topology.IncarnationID(i), Status: topology.Status{State: topology.Up}})
 		}
 		c.Member(joiner).State = topology.Down
 		c.settle(random, func() {})
-		c.Member(joiner).State, c.Member(joiner).InSync = topology.Up, [topology.MaxReplicationFactor - 1]topology.Replica{}
+		c.Member(joiner).State, c.Member(joiner).InSync = topology.Up, [topology.MaxReplicationFactor -
+			1]topology.Replica{}
 		c.settle(random, func() {
 			for _, m := range c.Members {
 				if m.Number != joiner && !c.hasChain(&m) {
-					t.Fatalf("seed %d: member %d has replicas %v, and none replicates to another", seed, m.Number, m.InSync)
+					t.Fatalf("seed %d: member %d has replicas %v, and none replicates to another",
+						seed, m.Number, m.InSync)
 				}
 			}
 		})
 		for _, m := range c.Members {
 			wanted := Replicas(c.Members, m.Number, c.ReplicationFactor-1)
-			if slices.ContainsFunc(c.Members, func(o topology.Member) bool { return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number) }) {
+			if slices.ContainsFunc(c.Members, func(o topology.Member) bool {
+				return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number)
+			}) {
 				t.Fatalf("seed %d: member %d ended with replicas %v, want %v", seed, m.Number, m.InSync, wanted)
 			}
 		}

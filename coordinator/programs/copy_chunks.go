@@ -11,7 +11,9 @@ import (
 // imageStep returns the step that reads a key's value in the form that ~put accepts. For a large collection the step
 // returns only the number of elements.
 func imageStep(t *saga.Tx, key []byte) saga.Step {
-	return saga.Step{Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, Key: 1}
+	return saga.Step{
+		Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, Key: 1,
+	}
 }
 
 // copySource is the source value of a COPY or RENAME.

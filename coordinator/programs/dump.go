@@ -41,7 +41,8 @@ var dumpSpec = command.Spec{
 
 var restoreAskingSpec = func() command.Spec {
 	r := restoreSpec
-	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|command.Asking
+	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|
+		command.Asking
 	r.SysCmd = true
 	r.Summary = "Variant of RESTORE that MIGRATE sends between Redis Cluster nodes"
 	return r

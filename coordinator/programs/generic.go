@@ -14,7 +14,9 @@ import (
 )
 
 var genericCommands = []saga.Command{
-	{Spec: &copySpec, Run: copyKey, Dynamic: true, DeclaresKeys: func(args [][]byte) bool { return len(args) < minArgsWithDB }},
+	{Spec: &copySpec, Run: copyKey, Dynamic: true, DeclaresKeys: func(args [][]byte) bool {
+		return len(args) < minArgsWithDB
+	}},
 	{Spec: &delSpec, Plan: sumPlan("~del")},
 	{Spec: &existsSpec, Plan: sumPlan("~exists")},
 	{Spec: &moveSpec, Run: move, Dynamic: true},
@@ -137,7 +139,8 @@ var renameSpec = command.Spec{
 	Flags:      command.Write,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.OW | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,
@@ -158,7 +161,8 @@ var renamenxSpec = command.Spec{
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatKeyspace,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.OW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,

@@ -156,7 +156,8 @@ var flushallSpec = command.Spec{
 // incrementally afterwards.
 func flush(step string) saga.Program {
 	return func(t *saga.Tx) {
-		if len(t.Args) > 2 || len(t.Args) == 2 && !engine.IsKeyword(t.Args[1], "ASYNC") && !engine.IsKeyword(t.Args[1], "SYNC") {
+		if len(t.Args) > 2 ||
+			len(t.Args) == 2 && !engine.IsKeyword(t.Args[1], "ASYNC") && !engine.IsKeyword(t.Args[1], "SYNC") {
 			t.Out.Error(reply.ErrSyntax)
 			return
 		}
@@ -241,7 +242,8 @@ func keys(t *saga.Tx) {
 		from, n, visited := len(t.Out.Buf), 0, 0
 		left := countKeysIn(shards, t.DB)
 		for _, s := range shards {
-			t.Out.Buf = slices.Grow(t.Out.Buf, min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, left), t.ReplyLimit()))
+			t.Out.Buf = slices.Grow(t.Out.Buf,
+				min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, left), t.ReplyLimit()))
 			size := s.KeyCount(t.DB)
 			visited, left = visited+size, left-size
 			n += s.WriteKeys(t.Out, t.DB, t.Args[1], t.Now)

@@ -72,7 +72,8 @@ func TestCopy(t *testing.T) {
 		n.expect("COPY "+both+" DB 0 REPLACE", ":1")
 		n.expect("COPY "+both+" DB 16", "-ERR DB index is out of range")
 		n.expect("COPY "+both+" DB x", "-ERR value is not an integer or out of range")
-		n.expect("COPY "+both+" DB 99999999999", "-ERR value is out of range, value must between -2147483648 and 2147483647")
+		n.expect("COPY "+both+" DB 99999999999",
+			"-ERR value is out of range, value must between -2147483648 and 2147483647")
 		n.expect("COPY "+both+" DB", "-ERR syntax error")
 		n.expect("COPY "+p[0]+" "+p[0], "-ERR source and destination objects are the same")
 		n.events = nil
@@ -209,7 +210,8 @@ func TestScanArgumentErrors(t *testing.T) {
 	n.do("SET k v")
 	for _, s := range [][2]string{
 		{"SCAN x", "-ERR invalid cursor"}, {"SCAN 1x", "-ERR invalid cursor"}, {"SCAN -", "-ERR invalid cursor"},
-		{"SCAN 18446744073709551616", "-ERR invalid cursor"}, {"SCAN 18446744073709551615", "*2 $1 0 *0"}, {"SCAN -1", "*2 $1 0 *0"},
+		{"SCAN 18446744073709551616", "-ERR invalid cursor"}, {"SCAN 18446744073709551615", "*2 $1 0 *0"},
+		{"SCAN -1", "*2 $1 0 *0"},
 		{"SCAN 0 COUNT 0", "-ERR syntax error"}, {"SCAN 0 COUNT x", "-ERR value is not an integer or out of range"},
 		{"SCAN 0 COUNT", "-ERR syntax error"}, {"SCAN 0 FOO 1", "-ERR syntax error"}, {"SCAN +0", "*2 $1 0 *1 $1 k"},
 	} {
@@ -226,7 +228,8 @@ func TestExec(t *testing.T) {
 	if got := n.exec(nil); got != "*0" {
 		t.Errorf("empty transaction returned %s", got)
 	}
-	if got, want := n.exec(nil, "SELECT 2", "SET k v", "MSET k2 v k3 v", "DBSIZE", "SELECT 0", "DBSIZE"), "*6 +OK +OK +OK :3 +OK :3"; got != want {
+	if got, want := n.exec(nil, "SELECT 2", "SET k v", "MSET k2 v k3 v", "DBSIZE", "SELECT 0", "DBSIZE"),
+		"*6 +OK +OK +OK :3 +OK :3"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 	n.db = 2
@@ -239,8 +242,10 @@ func TestExecWatches(t *testing.T) {
 		between string
 		runs    bool
 	}{
-		{0, "GET a", true}, {0, "SET a 1", false}, {0, "SET b 1", false}, {0, "SET c 1", true}, {3, "SET a 1", true}, {3, "SET d 1", false},
-		{0, "RENAME a b", false}, {0, "FLUSHALL", false}, {0, "SWAPDB 0 1", false}, {0, "SWAPDB 1 2", true}, {5, "FLUSHDB", true},
+		{0, "GET a", true}, {0, "SET a 1", false}, {0, "SET b 1", false}, {0, "SET c 1", true}, {3, "SET a 1", true},
+		{3, "SET d 1", false},
+		{0, "RENAME a b", false}, {0, "FLUSHALL", false}, {0, "SWAPDB 0 1", false}, {0, "SWAPDB 1 2", true},
+		{5, "FLUSHDB", true},
 	} {
 		n := newLocalNode(t, 4)
 		n.do("SET a v")

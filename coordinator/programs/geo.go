@@ -20,12 +20,13 @@ var geoCommands = []saga.Command{
 }
 
 var georadiusSpec = command.Spec{
-	Name:       "georadius",
-	Number:     371,
-	Group:      command.GroupGeo,
-	Since:      "3.2.0",
-	Summary:    "Returns or stores the members within a radius of a coordinate",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
+	Name:    "georadius",
+	Number:  371,
+	Group:   command.GroupGeo,
+	Since:   "3.2.0",
+	Summary: "Returns or stores the members within a radius of a coordinate",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
 	Arity:      -6,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatGeo,
@@ -41,12 +42,13 @@ var georadiusSpec = command.Spec{
 }
 
 var georadiusbymemberSpec = command.Spec{
-	Name:       "georadiusbymember",
-	Number:     373,
-	Group:      command.GroupGeo,
-	Since:      "3.2.0",
-	Summary:    "Returns or stores the members within a radius of another member",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
+	Name:    "georadiusbymember",
+	Number:  373,
+	Group:   command.GroupGeo,
+	Since:   "3.2.0",
+	Summary: "Returns or stores the members within a radius of another member",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatGeo,
@@ -69,7 +71,8 @@ var geoStoreArgs = []command.Arg{
 func geoStoreKeys(options int) []command.KeySpec {
 	stored := func(arg string) command.KeySpec {
 		return command.KeySpec{
-			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: options}, Find: command.Find{Step: 1},
+			Access: command.OW | command.Update, Begin: command.Begin{Keyword: arg, StartFrom: options},
+			Find: command.Find{Step: 1},
 		}
 	}
 	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
@@ -96,15 +99,16 @@ func georadius(t *saga.Tx, step string, options int) {
 }
 
 var geosearchstoreSpec = command.Spec{
-	Name:       "geosearchstore",
-	Number:     376,
-	Group:      command.GroupGeo,
-	Since:      "6.2.0",
-	Summary:    "Runs GEOSEARCH and stores the result in a key",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
-	Arity:      -8,
-	Flags:      command.Write | command.DenyOOM,
-	ACL:        command.CatGeo,
+	Name:    "geosearchstore",
+	Number:  376,
+	Group:   command.GroupGeo,
+	Since:   "6.2.0",
+	Summary: "Runs GEOSEARCH and stores the result in a key",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
+	Arity: -8,
+	Flags: command.Write | command.DenyOOM,
+	ACL:   command.CatGeo,
 	Keys: []command.KeySpec{
 		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
 		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},

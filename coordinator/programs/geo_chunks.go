@@ -16,7 +16,8 @@ import (
 func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement
 	var distances []float64
-	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.PerStep)), nil, []byte(step)}, args[2:]...)
+	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.PerStep)), nil, []byte(step)},
+		args[2:]...)
 	for {
 		step := []saga.Step{{Cmd: t.Find(geo.ChunkStep), Args: stepArgs, Key: 1}}
 		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // a fresh writer avoids growing one large buffer

@@ -10,8 +10,10 @@ import (
 
 var hyperloglogCommands = []saga.Command{
 	{
-		Spec:        &pfcountSpec,
-		Plan:        &saga.Plan{Fits: func(c *saga.Call) bool { return len(c.Args) == 2 }, Steps: pfcountOne, AppendReplies: true},
+		Spec: &pfcountSpec,
+		Plan: &saga.Plan{Fits: func(c *saga.Call) bool {
+			return len(c.Args) == 2
+		}, Steps: pfcountOne, AppendReplies: true},
 		Run:         pfcount,
 		SharesLocks: func(args [][]byte) bool { return len(args) > 2 },
 	},
@@ -67,7 +69,8 @@ var pfmergeSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatHyperLogLog,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Insert, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Insert, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Last: -1, Step: 1}},
 	},
 	Route: command.RouteSaga,

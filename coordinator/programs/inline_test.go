@@ -37,7 +37,9 @@ func TestInlinePanicRollsBack(t *testing.T) {
 	}
 	n.expect("MSET a 1 b 2 c 3", "+OK")
 	n.expect("RPUSH list x", ":1")
-	for _, line := range []string{"MSET a 9 b 9 c 9 d 9 bad 9", "DEL a b c bad", "MSETNX e 1 f 2 bad 3", "UNLINK list bad"} {
+	for _, line := range []string{
+		"MSET a 9 b 9 c 9 d 9 bad 9", "DEL a b c bad", "MSETNX e 1 f 2 bad 3", "UNLINK list bad",
+	} {
 		panics(line, func() string { return n.do(line) })
 	}
 	queue := []string{"INCR a", "RPUSH list y", "SELECT 3", "SET a other", "SELECT 0", "DEL b", "APPEND bad z"}
@@ -58,7 +60,9 @@ func TestScriptsRespectLocks(t *testing.T) {
 		Saga: 1, Attempt: 1, Now: n.now, Kind: engine.TaskRun, First: true,
 		Work: engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "locked"}}}},
 	})
-	for _, call := range []string{"'SET','locked',1", "'RENAME','from','locked'", "'RENAME','locked','from'", "'COPY','from','locked'"} {
+	for _, call := range []string{
+		"'SET','locked',1", "'RENAME','from','locked'", "'RENAME','locked','from'", "'COPY','from','locked'",
+	} {
 		args := evalArgs("return redis.call("+call+")", "0")
 		spec, _ := n.env.Table.Resolve(args)
 		if n.runner.Inline(&saga.Call{Cmd: spec, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {

@@ -21,7 +21,8 @@ var blpopSpec = command.Spec{
 	Flags:      command.Write | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -2, Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Last: -2, Step: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -44,7 +45,8 @@ var brpopSpec = command.Spec{
 	Flags:      command.Write | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -2, Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Last: -2, Step: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -67,7 +69,8 @@ var blmoveSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,
@@ -97,7 +100,8 @@ var brpoplpushSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,

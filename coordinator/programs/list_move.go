@@ -22,7 +22,8 @@ var lmoveSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,
@@ -51,7 +52,8 @@ var rpoplpushSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,
@@ -165,7 +167,9 @@ func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 		first, last = strconv.Itoa(-n), "-1"
 	}
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("lrange"), Args: [][]byte{engine.InternalLookup, src, []byte(first), []byte(last)}, Key: 1}
+	steps[0] = saga.Step{
+		Cmd: t.Find("lrange"), Args: [][]byte{engine.InternalLookup, src, []byte(first), []byte(last)}, Key: 1,
+	}
 	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
 	t.Do(steps)
 	outermost, _ := reply.Parse(steps[0].Reply)

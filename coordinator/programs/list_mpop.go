@@ -19,7 +19,8 @@ var lmpopSpec = command.Spec{
 	Flags:      command.Write | command.MovableKeys,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -44,7 +45,8 @@ var blmpopSpec = command.Spec{
 	Flags:      command.Write | command.Blocking | command.MovableKeys,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

@@ -91,7 +91,9 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	}
 	var blocked *saga.Blocked
 	out := &reply.Writer{Proto: n.proto}
-	n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out, Block: func(b *saga.Blocked) { blocked = b }})
+	n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out, Block: func(b *saga.Blocked) {
+		blocked = b
+	}})
 	for _, arg := range args {
 		clear(arg) // simulate reuse of the connection's buffer
 	}
@@ -135,10 +137,12 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 			t.Fatalf("%s: got %q, blocked %v", c.line, got, blocked != nil)
 		}
 		if keys := string(slices.Concat(blocked.Keys...)); keys != "k1k2k3" || n.blockedKeys() != 3 || blocked.Resume {
-			t.Errorf("%s: blocked on %s, %d keys have waiters, resume %v", c.line, keys, n.blockedKeys(), blocked.Resume)
+			t.Errorf("%s: blocked on %s, %d keys have waiters, resume %v",
+				c.line, keys, n.blockedKeys(), blocked.Resume)
 		}
 		if blocked.Timeout != 2500 || string(blocked.TimedOut) != "*-1\r\n" || blocked.DB != 0 {
-			t.Errorf("%s: timeout %d ms, timeout reply %q, db %d", c.line, blocked.Timeout, blocked.TimedOut, blocked.DB)
+			t.Errorf("%s: timeout %d ms, timeout reply %q, db %d",
+				c.line, blocked.Timeout, blocked.TimedOut, blocked.DB)
 		}
 		var replies []string
 		blocked.Waiter.Claim = func() bool { return len(replies) == 0 }
@@ -161,10 +165,12 @@ func TestBlockedMoveWaitsForItsSource(t *testing.T) {
 		if got != "" || blocked == nil {
 			t.Fatalf("%s: got %q, blocked %v", line, got, blocked != nil)
 		}
-		if !blocked.Resume || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" || blocked.DB != 3 || blocked.Timeout != 0 {
+		if !blocked.Resume || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" || blocked.DB != 3 ||
+			blocked.Timeout != 0 {
 			t.Errorf("%s: unexpected wait state %+v", line, blocked)
 		}
-		if blocked.Waiter.Kind != keyspace.List || blocked.Waiter.Proto != reply.RESP3 || string(blocked.TimedOut) != "_\r\n" {
+		if blocked.Waiter.Kind != keyspace.List || blocked.Waiter.Proto != reply.RESP3 ||
+			string(blocked.TimedOut) != "_\r\n" {
 			t.Errorf("%s: waiter %+v, timeout reply %q", line, blocked.Waiter, blocked.TimedOut)
 		}
 	}
@@ -191,7 +197,9 @@ func TestBlockingWrongTypes(t *testing.T) {
 	n := newLocalNode(t, 5)
 	n.do("SET s v")
 	n.do("RPUSH l a")
-	for _, line := range []string{"BLPOP none s l 0", "BLMOVE s l LEFT LEFT 0", "BLMOVE l s LEFT LEFT 0", "BRPOPLPUSH s s 0"} {
+	for _, line := range []string{
+		"BLPOP none s l 0", "BLMOVE s l LEFT LEFT 0", "BLMOVE l s LEFT LEFT 0", "BRPOPLPUSH s s 0",
+	} {
 		if got, blocked := n.blockOn(line); got != "-"+string(reply.ErrWrongType) || blocked != nil {
 			t.Errorf("%s: got %s, blocked %v", line, got, blocked != nil)
 		}

@@ -25,8 +25,10 @@ var migrateSpec = command.Spec{
 	ACL:        command.CatKeyspace | command.CatDangerous,
 	Tips:       []string{"nondeterministic_output"},
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 3}, Find: command.Find{Step: 1}},
-		{Access: command.RW | command.Access | command.Delete | command.Incomplete, Begin: command.Begin{Keyword: "KEYS", StartFrom: -2}, Find: command.Find{Last: -1, Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 3},
+			Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete | command.Incomplete,
+			Begin: command.Begin{Keyword: "KEYS", StartFrom: -2}, Find: command.Find{Last: -1, Step: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -42,10 +44,11 @@ var migrateSpec = command.Spec{
 		{Name: "replace", Type: command.ArgPureToken, Token: "REPLACE", Since: "3.0.0", Optional: true},
 		{Name: "authentication", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "password", Type: command.ArgString, Token: "AUTH", Since: "4.0.7", Optional: true},
-			{Name: "username_password", Type: command.ArgBlock, Token: "AUTH2", Since: "6.0.0", Optional: true, Args: []command.Arg{
-				{Name: "username", Type: command.ArgString},
-				{Name: "password", Type: command.ArgString},
-			}},
+			{Name: "username_password", Type: command.ArgBlock, Token: "AUTH2", Since: "6.0.0", Optional: true,
+				Args: []command.Arg{
+					{Name: "username", Type: command.ArgString},
+					{Name: "password", Type: command.ArgString},
+				}},
 		}},
 		{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true, Multiple: true},
 	},
@@ -58,7 +61,8 @@ var migrateSpec = command.Spec{
 }
 
 const (
-	errMigrateKeys    reply.Error = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
+	errMigrateKeys reply.Error = "ERR When using MIGRATE KEYS option, the key argument must be set to the " +
+		"empty string"
 	errMigrateConnect reply.Error = "IOERR error or timeout connecting to the client"
 	errMigrateWrite   reply.Error = "IOERR error or timeout writing to target instance"
 	errMigrateRead    reply.Error = "IOERR error or timeout reading to target instance"

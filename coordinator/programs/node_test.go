@@ -103,7 +103,9 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 // topLevel returns the specs that are not subcommands of a shard command.
 func topLevel(specs []*command.Spec) (top []*command.Spec) {
 	for _, r := range specs {
-		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool { return slices.Contains(c.Spec.Subs, r) })
+		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool {
+			return slices.Contains(c.Spec.Subs, r)
+		})
 		if !contained {
 			top = append(top, r)
 		}
@@ -177,7 +179,8 @@ func (n *localNode) expectEvents(want ...string) {
 func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 	n.t.Helper()
 	out := &reply.Writer{Proto: n.proto}
-	call := &saga.Call{Cmd: n.env.Find(saga.ExecName), Args: [][]byte{[]byte("EXEC")}, DB: n.db, Now: n.now, Out: out, Watches: watches, Local: localConn{}}
+	call := &saga.Call{Cmd: n.env.Find(saga.ExecName), Args: [][]byte{[]byte("EXEC")}, DB: n.db, Now: n.now, Out: out,
+		Watches: watches, Local: localConn{}}
 	for _, line := range lines {
 		var args [][]byte
 		for _, w := range strings.Fields(line) {

@@ -19,7 +19,8 @@ func TestScanCoordinated(t *testing.T) {
 	for count := 1; count <= 2*keys; count *= 2 {
 		visited := map[string]bool{}
 		for cursor, page := "0", 1; page == 1 || cursor != "0"; page++ {
-			reply := n.runCoordinated(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
+			reply := n.runCoordinated(engine.SagaID(page),
+				[][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
 			args := strings.Fields(reply) // *2 $n cursor *m ($n key)*
 			cursor = args[2]
 			if found := (len(args) - 4) / 2; found >= 2*count {

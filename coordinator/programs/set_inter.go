@@ -44,7 +44,8 @@ var sintercardSpec = command.Spec{
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSet,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

@@ -20,7 +20,8 @@ var smoveSpec = command.Spec{
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}},
 		{Access: command.RW | command.Insert, Begin: command.Begin{Index: 2}, Find: command.Find{Step: 1}},
 	},
 	Route: command.RouteSaga,

@@ -67,7 +67,8 @@ func TestSetAlgebraErrors(t *testing.T) {
 	n.events = nil
 	const wrongType = "-WRONGTYPE Operation against a key holding the wrong kind of value"
 	for _, line := range []string{
-		"SUNION s", "SUNION a s", "SUNION none s", "SINTER s", "SINTER none s", "SINTER a s", "SDIFF s a", "SDIFF none s",
+		"SUNION s", "SUNION a s", "SUNION none s", "SINTER s", "SINTER none s", "SINTER a s", "SDIFF s a",
+		"SDIFF none s",
 		"SDIFF a a s", "SUNIONSTORE a a s", "SINTERSTORE a none s", "SDIFFSTORE a s", "SINTERCARD 2 none s",
 		"SMOVE s a 1", "SMOVE a s 1", "SMOVE a s 9", "SMOVE s s 1",
 	} {
@@ -189,7 +190,8 @@ func TestSetAlgebraModel(t *testing.T) {
 		}
 		limit := rapid.IntRange(1, 50).Draw(rt, "limit")
 		want := min(len(algebraModel("SINTER", sets)), limit)
-		if got := n.do(fmt.Sprintf("SINTERCARD %d %s LIMIT %d", len(keys), all, limit)); got != fmt.Sprintf(":%d", want) {
+		if got := n.do(fmt.Sprintf("SINTERCARD %d %s LIMIT %d", len(keys), all, limit)); got != fmt.Sprintf(":%d",
+			want) {
 			rt.Fatalf("SINTERCARD LIMIT %d = %s, want %d", limit, got, want)
 		}
 	})

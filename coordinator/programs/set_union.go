@@ -67,7 +67,8 @@ func sunionstore(t *saga.Tx) {
 	sets, ok := openSets(t, distinctKeys(keys))
 	switch {
 	case !ok:
-	case t.Mode().NeedsSlicing(totalMembers(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
+	case t.Mode().NeedsSlicing(totalMembers(sets)) &&
+		!slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
 		union := chunkedSetWriter{t: t, key: to} // the destination set removes duplicates
 		for i := range sets {
 			sets[i].eachChunk(t, union.add)

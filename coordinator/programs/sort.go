@@ -47,7 +47,8 @@ func sortElements(t *saga.Tx) {
 	scratch := getSortScratch()
 	s := &sorter{
 		t: t, scratch: scratch, sortQuery: q, offsets: scratch.at[:0],
-		elements: reply.Writer{Proto: reply.RESP2, Buf: scratch.elements[:0]}, found: reply.Writer{Proto: reply.RESP2, Buf: scratch.found[:0]},
+		elements: reply.Writer{Proto: reply.RESP2, Buf: scratch.elements[:0]},
+		found:    reply.Writer{Proto: reply.RESP2, Buf: scratch.found[:0]},
 	}
 	s.run()
 	scratch.at, scratch.elements, scratch.found = s.offsets, s.elements.Buf, s.found.Buf
@@ -100,7 +101,9 @@ func (s *sorter) load() bool {
 	for next := int64(0); ; {
 		step := []saga.Step{{
 			Cmd: t.Find(sort.ElementsStep), Key: 1,
-			Args: [][]byte{nil, t.Args[1], arg(next), arg(int64(min(limit, sortChunk))), arg(skip), arg(count), arg(reverse)},
+			Args: [][]byte{
+				nil, t.Args[1], arg(next), arg(int64(min(limit, sortChunk))), arg(skip), arg(count), arg(reverse),
+			},
 		}}
 		t.DoIn(&s.elements, step)
 		resp := step[0].Reply
@@ -247,7 +250,9 @@ func (o *sortStore) add(text, _ []byte) {
 
 func (o *sortStore) end() {
 	o.t.Out.Int(int64(o.n))
-	first := saga.Step{Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1}
+	first := saga.Step{
+		Cmd: o.t.Find(list.StoreStep), Args: [][]byte{nil, o.key, o.parts[0], []byte("sortstore")}, Key: 1,
+	}
 	if len(o.parts) == 1 {
 		o.t.DoAtPrepare([]saga.Step{first})
 		return

@@ -40,7 +40,8 @@ func planLookups(plan []*sortLookup, patterns []sortPattern) []*sortLookup {
 			continue
 		}
 		for _, l := range plan {
-			if (l.fields == nil) == (p.field == nil) && bytes.Equal(l.prefix, p.prefix) && bytes.Equal(l.suffix, p.suffix) {
+			if (l.fields == nil) == (p.field == nil) && bytes.Equal(l.prefix, p.prefix) &&
+				bytes.Equal(l.suffix, p.suffix) {
 				p.lookup = l
 			}
 		}

@@ -11,46 +11,54 @@ import (
 )
 
 var sortCommands = []saga.Command{
-	{Spec: &sortSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys, SharesLocks: sortIsReadOnly},
-	{Spec: &sortRoSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys, SharesLocks: sortIsReadOnly},
+	{Spec: &sortSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys,
+		SharesLocks: sortIsReadOnly},
+	{Spec: &sortRoSpec, Run: sortElements, Dynamic: true, LoopSafe: true, AnyShard: sortReadsOtherKeys,
+		SharesLocks: sortIsReadOnly},
 }
 
 var sortSpec = command.Spec{
-	Name:       "sort",
-	Number:     203,
-	Group:      command.GroupGeneric,
-	Since:      "1.0.0",
-	Summary:    "Sorts the elements of a list, set or sorted set, optionally by external keys, and returns or stores the result",
-	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is skipped",
-	Arity:      -2,
-	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
-	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
+	Name:   "sort",
+	Number: 203,
+	Group:  command.GroupGeneric,
+	Since:  "1.0.0",
+	Summary: "Sorts the elements of a list, set or sorted set, optionally by external keys, and returns or stores " +
+		"the result",
+	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is " +
+		"skipped",
+	Arity: -2,
+	Flags: command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:   command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
 	Keys: []command.KeySpec{
 		sortSourceKey, sortPatternKeys,
 		{Access: command.OW | command.Update, Notes: "The STORE key, which may appear anywhere among the options"},
 	},
 	Route: command.RouteSaga,
-	Args:  append(sortArgs[:len(sortArgs):len(sortArgs)], command.Arg{Name: "destination", Type: command.ArgKey, KeySpec: 2, Token: "STORE", Optional: true}),
+	Args: append(sortArgs[:len(sortArgs):len(sortArgs)],
+		command.Arg{Name: "destination", Type: command.ArgKey, KeySpec: 2, Token: "STORE", Optional: true}),
 }
 
 var sortRoSpec = command.Spec{
-	Name:       "sort_ro",
-	Number:     204,
-	Group:      command.GroupGeneric,
-	Since:      "7.0.0",
-	Summary:    "Read-only variant of SORT",
-	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is skipped",
-	Arity:      -2,
-	Flags:      command.ReadOnly | command.MovableKeys,
-	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
-	Keys:       []command.KeySpec{sortSourceKey, sortPatternKeys},
-	Route:      command.RouteSaga,
-	Args:       sortArgs,
+	Name:    "sort_ro",
+	Number:  204,
+	Group:   command.GroupGeneric,
+	Since:   "7.0.0",
+	Summary: "Read-only variant of SORT",
+	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is " +
+		"skipped",
+	Arity: -2,
+	Flags: command.ReadOnly | command.MovableKeys,
+	ACL:   command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
+	Keys:  []command.KeySpec{sortSourceKey, sortPatternKeys},
+	Route: command.RouteSaga,
+	Args:  sortArgs,
 }
 
 var (
 	sortSourceKey   = command.Key1(command.RO | command.Access)[0]
-	sortPatternKeys = command.KeySpec{Access: command.RO | command.Access, Notes: "The BY and GET keys, whose names are derived from the elements"}
+	sortPatternKeys = command.KeySpec{
+		Access: command.RO | command.Access, Notes: "The BY and GET keys, whose names are derived from the elements",
+	}
 )
 
 var sortArgs = []command.Arg{
@@ -60,7 +68,8 @@ var sortArgs = []command.Arg{
 		{Name: "offset", Type: command.ArgInteger},
 		{Name: "count", Type: command.ArgInteger},
 	}},
-	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "GET", Optional: true, Multiple: true, MultipleToken: true},
+	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "GET", Optional: true, Multiple: true,
+		MultipleToken: true},
 	{Name: "order", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 		{Name: "asc", Type: command.ArgPureToken, Token: "ASC"},
 		{Name: "desc", Type: command.ArgPureToken, Token: "DESC"},

@@ -54,8 +54,10 @@ func TestParseSortPattern(t *testing.T) {
 		"a->*->b->": {prefix: []byte("a->"), field: []byte("b->")},
 	} {
 		got := parseSortPattern([]byte(text))
-		if got.kind != want.kind || string(got.prefix) != string(want.prefix) || string(got.suffix) != string(want.suffix) ||
-			string(got.field) != string(want.field) || cmp.Compare(len(got.field), 0) != cmp.Compare(len(want.field), 0) {
+		if got.kind != want.kind || string(got.prefix) != string(want.prefix) ||
+			string(got.suffix) != string(want.suffix) ||
+			string(got.field) != string(want.field) ||
+			cmp.Compare(len(got.field), 0) != cmp.Compare(len(want.field), 0) {
 			t.Errorf("%q is %+v", text, got)
 		}
 	}

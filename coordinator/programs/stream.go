@@ -26,7 +26,8 @@ var xreadSpec = command.Spec{
 	Flags:      command.Blocking | command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 1}, Find: command.Find{Last: -1, Step: 1, Limit: 2}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 1},
+			Find: command.Find{Last: -1, Step: 1, Limit: 2}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -50,7 +51,8 @@ var xreadgroupSpec = command.Spec{
 	Flags:      command.Blocking | command.Write | command.MovableKeys,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 4}, Find: command.Find{Last: -1, Step: 1, Limit: 2}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Keyword: "STREAMS", StartFrom: 4},
+			Find: command.Find{Last: -1, Step: 1, Limit: 2}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

@@ -13,13 +13,17 @@ import (
 )
 
 const (
-	errUnbalanced    reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
+	errUnbalanced reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be " +
+		"specified."
 	errGroupOnly     reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errNoAckOnly     reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
 	errMissingGroup  reply.Error = "ERR Missing GROUP option for XREADGROUP"
-	errLastIDInGroup reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
-		"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
-	errNewOnly    reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+	errLastIDInGroup reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the " +
+		"history of " +
+		"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an " +
+		"empty result set."
+	errNewOnly reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
+		"<consumer> option."
 	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
 )
 
@@ -95,7 +99,8 @@ func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 
 func (r *streamRead) parseTimeout(t *saga.Tx, text []byte) (ok bool) {
 	if t.Mode().Scripted() {
-		t.Out.Error("ERR " + reply.Error(reply.Text(t.Args[0])) + " command is not allowed with BLOCK option from scripts")
+		t.Out.Error("ERR " + reply.Error(reply.Text(t.Args[0])) +
+			" command is not allowed with BLOCK option from scripts")
 		return false
 	}
 	r.blocks = true
@@ -329,9 +334,10 @@ func (r *streamRead) block(t *saga.Tx) {
 		}
 	}
 	blockOnKeys(t, r.keys, &saga.Blocked{
-		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"), Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
-			return saved.args(key, afterID[string(key)], saved.count)
-		}},
+		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"),
+			Probe: t.Find("~xnews"), Args: func(key []byte) [][]byte {
+				return saved.args(key, afterID[string(key)], saved.count)
+			}},
 		Timeout: r.timeout, Args: again,
 	})
 }

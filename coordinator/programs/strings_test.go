@@ -24,11 +24,14 @@ func TestStringPrograms(t *testing.T) {
 		{"MSET p ohmytext q mynewtext", "+OK"}, {"LCS p q", "$6 mytext"}, {"LCS p q LEN", ":6"},
 		{"LCS p q IDX", "*4 $7 matches *2 *2 *2 :4 :7 *2 :5 :8 *2 *2 :2 :3 *2 :0 :1 $3 len :6"},
 		{"LCS p q IDX MINMATCHLEN 4 WITHMATCHLEN", "*4 $7 matches *1 *3 *2 :4 :7 *2 :5 :8 :4 $3 len :6"},
-		{"LCS p q IDX LEN", "-ERR If you want both the length and indexes, please just use IDX."}, {"LCS p q x", "-ERR syntax error"},
+		{"LCS p q IDX LEN", "-ERR If you want both the length and indexes, please just use IDX."},
+		{"LCS p q x", "-ERR syntax error"},
 		{"LCS p q IDX MINMATCHLEN -1", "*4 $7 matches *2 *2 *2 :4 :7 *2 :5 :8 *2 *2 :2 :3 *2 :0 :1 $3 len :6"},
-		{"LCS p none", "$0 "}, {"LCS none p LEN", ":0"}, {"RPUSH li 1", ":1"}, {"LCS li p x", "-ERR The specified keys must contain string values"},
+		{"LCS p none", "$0 "}, {"LCS none p LEN", ":0"}, {"RPUSH li 1", ":1"},
+		{"LCS li p x", "-ERR The specified keys must contain string values"},
 		{"LCS p li x", "-ERR The specified keys must contain string values"},
-		{"BITOP NOT d p q", "-ERR BITOP NOT must be called with a single source key."}, {"BITOP nor d p", "-ERR syntax error"},
+		{"BITOP NOT d p q", "-ERR BITOP NOT must be called with a single source key."},
+		{"BITOP nor d p", "-ERR syntax error"},
 		{"BITOP AND d p li", "-WRONGTYPE Operation against a key holding the wrong kind of value"},
 		{"BITOP and d p q", ":9"}, {"BITOP OR none none1 none2", ":0"}, {"BITOP XOR d none", ":0"}, {"EXISTS d", ":0"},
 		{"SET n 12", "+OK"}, {"BITOP OR d n", ":2"}, {"OBJECT ENCODING d", "$3 raw"}, {"GET d", "$2 12"},
@@ -180,7 +183,9 @@ func manyKeys(name, value string) string {
 func TestMultiKeyCommandsDoNotAllocate(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.config.Notify = 0
-	for _, line := range []string{manyKeys("MSET", "0123456789"), manyKeys("MGET", ""), manyKeys("EXISTS", ""), manyKeys("TOUCH", "")} {
+	for _, line := range []string{
+		manyKeys("MSET", "0123456789"), manyKeys("MGET", ""), manyKeys("EXISTS", ""), manyKeys("TOUCH", ""),
+	} {
 		call := benchCall(n, line)
 		n.inline(call)
 		if allocs := testing.AllocsPerRun(50, func() { call.Out.Buf = call.Out.Buf[:0]; n.inline(call) }); allocs != 0 {
@@ -190,7 +195,9 @@ func TestMultiKeyCommandsDoNotAllocate(t *testing.T) {
 }
 
 func BenchmarkTenKeys(b *testing.B) {
-	for _, line := range []string{manyKeys("MSET", strings.Repeat("v", 64)), manyKeys("MGET", ""), manyKeys("EXISTS", "")} {
+	for _, line := range []string{
+		manyKeys("MSET", strings.Repeat("v", 64)), manyKeys("MGET", ""), manyKeys("EXISTS", ""),
+	} {
 		n := newLocalNode(b, 8)
 		n.config.Notify = 0
 		n.inline(benchCall(n, manyKeys("MSET", strings.Repeat("v", 64))))
@@ -219,7 +226,8 @@ func TestBitopResultOutlivesProgram(t *testing.T) {
 	}
 	for i, c := range []struct{ op, both, rest string }{{"OR", "c", "a"}, {"AND", "`", "\x00"}, {"XOR", "\x03", "a"}} {
 		n.runCoordinated(engine.SagaID(i+1), bytes.Fields([]byte("BITOP "+c.op+" c b a")))
-		if got := n.do("GET c"); !strings.HasSuffix(got, " "+strings.Repeat(c.both, data.MinExtentSize+1)+strings.Repeat(c.rest, data.MinExtentSize+4)) {
+		if got := n.do("GET c"); !strings.HasSuffix(got,
+			" "+strings.Repeat(c.both, data.MinExtentSize+1)+strings.Repeat(c.rest, data.MinExtentSize+4)) {
 			t.Errorf("%s: %.40q", c.op, got)
 		}
 	}

@@ -28,8 +28,11 @@ type loopback struct {
 	reply        string
 }
 
-func (d *loopback) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
-	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
+func (d *loopback) SendRequest(
+	_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest,
+) *engine.SagaResponse {
+	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit",
+		engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Participants) > 0 {
 		kind = "prepare"
 	}
@@ -94,7 +97,8 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	if n.env.NewWorkspace == nil {
 		n.env.NewWorkspace = func() *engine.Engine {
 			return engine.New(engine.Options{
-				Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(n.env.Table, shard.Commands()), Effects: &localEffects{},
+				Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(n.env.Table, shard.Commands()),
+				Effects: &localEffects{},
 			})
 		}
 	}
@@ -102,7 +106,8 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	if errReply != "" {
 		n.t.Fatal(errReply)
 	}
-	d.c = n.env.NewCoordinator(id, &saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
+	d.c = n.env.NewCoordinator(id,
+		&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
 	d.c.Start()
 	for len(d.responses) > 0 {
 		a := d.responses[0]
@@ -141,30 +146,38 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		name, text string
 		kinds      []string
 	}{
-		{"reads", "return redis.call('GET', KEYS[1]) .. redis.call('EXISTS', KEYS[2], KEYS[3])", []string{"run 3", "reply", "commit 0"}},
-		{"writes", "for i = 1, 3 do redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) end return redis.call('GET', KEYS[2])", []string{
+		{"reads", "return redis.call('GET', KEYS[1]) .. redis.call('EXISTS', KEYS[2], KEYS[3])",
+			[]string{"run 3", "reply", "commit 0"}},
+		{"writes", "for i = 1, 3 do redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) end return " +
+			"redis.call('GET', KEYS[2])", []string{
 			"run 3", "prepare 6", "commit 0", "reply",
 		}},
-		{"undeclared key", "redis.call('DECR', KEYS[1]) redis.call('INCR', 'to') return redis.call('INCR', 'late')", []string{
-			"run 3", "run 1", "prepare 3", "commit 0", "reply",
-		}},
-		{"ignores replies", "local call = redis.call call('XADD', 's', '*', 'f', 'v') call('XADD', KEYS[3], '*', 'f', 'v') call('SET', 'x', '1')", []string{
+		{"undeclared key", "redis.call('DECR', KEYS[1]) redis.call('INCR', 'to') return redis.call('INCR', 'late')",
+			[]string{
+				"run 3", "run 1", "prepare 3", "commit 0", "reply",
+			}},
+		{"ignores replies", "local call = redis.call call('XADD', 's', '*', 'f', 'v') call('XADD', KEYS[3], '*', " +
+			"'f', 'v') call('SET', 'x', '1')", []string{
 			"run 3", "prepare 3", "commit 0", "reply",
 		}},
-		{"uses a later reply", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')", []string{
-			"run 3", "run 3", "commit 0", "reply",
-		}},
+		{"uses a later reply", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')",
+			[]string{
+				"run 3", "run 3", "commit 0", "reply",
+			}},
 		{"deferred call fails", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
 			"run 3", "prepare 2", "abort 0", "run 1", "reply", "commit 0",
 		}},
 		{"deletes a stream", "return redis.call('DEL', KEYS[3])", []string{"run 3", "run 1", "commit 0", "reply"}},
-		{"nondeterministic command", "return redis.call('SPOP', KEYS[3])", []string{"run 3", "run 1", "reply", "commit 0"}},
-		{"no-op writes", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1", []string{"run 3", "reply", "commit 0"}},
+		{"nondeterministic command", "return redis.call('SPOP', KEYS[3])",
+			[]string{"run 3", "run 1", "reply", "commit 0"}},
+		{"no-op writes", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1",
+			[]string{"run 3", "reply", "commit 0"}},
 	} {
 		if test.name == "no-op writes" {
 			n.do("DEL to")
 		}
-		if d := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds, test.kinds) {
+		if d := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds,
+			test.kinds) {
 			t.Errorf("%s: got requests %q, reply %s", test.name, d.kinds, d.reply)
 		}
 	}
@@ -185,7 +198,8 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 			t.Errorf("%s: %q", name, d.kinds)
 		}
 	}
-	d := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much", strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
+	d := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much",
+		strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
 	if last := d.kinds[len(d.kinds)-3]; last != "prepare 1" {
 		t.Errorf("large writes: got requests %q", d.kinds)
 	}
@@ -197,7 +211,8 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	for _, e := range n.engines {
 		e.KS.Advance(n.now + 2)
 	}
-	if d := n.runCoordinated(5, evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
+	if d := n.runCoordinated(5,
+		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
 		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", d.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
@@ -205,6 +220,8 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 }
 
 // templates holds command templates. A, B and C stand for declared keys, U for an undeclared key and N for a number.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 var templates = strings.Split(strings.TrimSpace(`
 SET A N|GET A|INCR A|INCRBY B N|APPEND A xN|SETRANGE A 3 y|GETRANGE A 0 2|GETDEL A|SETNX A N|STRLEN A
 DEL A|DEL A B|EXISTS A B C|EXPIRE A 1000|PEXPIRE A 90000|TTL A|PERSIST A|SET A N PX 50000|SET A N KEEPTTL|TYPE A

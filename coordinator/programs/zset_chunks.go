@@ -14,7 +14,8 @@ import (
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
 	all := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
 	for limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep)); all.Len < 2*n; {
-		got, entries := zset.ParseChunk(runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), limit))
+		got, entries := zset.ParseChunk(
+			runTransient(t, zset.ChunkStep, nil, key, num.AppendInt(nil, int64(first+all.Len/2)), limit))
 		all.AddAll(2*got, entries)
 	}
 	return all.End('*')

@@ -6,17 +6,19 @@ import (
 )
 
 var zdiffSpec = command.Spec{
-	Name:       "zdiff",
-	Number:     237,
-	Group:      command.GroupSortedSet,
-	Since:      "6.2.0",
-	Summary:    "Returns the members of the first sorted set that are in none of the others",
-	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K is the size of the result",
-	Arity:      -3,
-	Flags:      command.ReadOnly | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "zdiff",
+	Number:  237,
+	Group:   command.GroupSortedSet,
+	Since:   "6.2.0",
+	Summary: "Returns the members of the first sorted set that are in none of the others",
+	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K " +
+		"is the size of the result",
+	Arity: -3,
+	Flags: command.ReadOnly | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -27,18 +29,20 @@ var zdiffSpec = command.Spec{
 }
 
 var zdiffstoreSpec = command.Spec{
-	Name:       "zdiffstore",
-	Number:     238,
-	Group:      command.GroupSortedSet,
-	Since:      "6.2.0",
-	Summary:    "Runs ZDIFF and stores the result in a key",
-	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K is the size of the result",
-	Arity:      -4,
-	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "zdiffstore",
+	Number:  238,
+	Group:   command.GroupSortedSet,
+	Since:   "6.2.0",
+	Summary: "Runs ZDIFF and stores the result in a key",
+	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K " +
+		"is the size of the result",
+	Arity: -4,
+	Flags: command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

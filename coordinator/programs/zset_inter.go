@@ -6,17 +6,19 @@ import (
 )
 
 var zinterSpec = command.Spec{
-	Name:       "zinter",
-	Number:     240,
-	Group:      command.GroupSortedSet,
-	Since:      "6.2.0",
-	Summary:    "Returns the members common to all the given sorted sets, with aggregated scores",
-	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and M is the size of the result",
-	Arity:      -3,
-	Flags:      command.ReadOnly | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "zinter",
+	Number:  240,
+	Group:   command.GroupSortedSet,
+	Since:   "6.2.0",
+	Summary: "Returns the members common to all the given sorted sets, with aggregated scores",
+	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and " +
+		"M is the size of the result",
+	Arity: -3,
+	Flags: command.ReadOnly | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -33,18 +35,20 @@ var zinterSpec = command.Spec{
 }
 
 var zinterstoreSpec = command.Spec{
-	Name:       "zinterstore",
-	Number:     242,
-	Group:      command.GroupSortedSet,
-	Since:      "2.0.0",
-	Summary:    "Runs ZINTER and stores the result in a key",
-	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and M is the size of the result",
-	Arity:      -4,
-	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "zinterstore",
+	Number:  242,
+	Group:   command.GroupSortedSet,
+	Since:   "2.0.0",
+	Summary: "Runs ZINTER and stores the result in a key",
+	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and " +
+		"M is the size of the result",
+	Arity: -4,
+	Flags: command.Write | command.DenyOOM | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -71,7 +75,8 @@ var zintercardSpec = command.Spec{
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

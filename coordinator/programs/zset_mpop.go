@@ -10,17 +10,19 @@ import (
 )
 
 var zmpopSpec = command.Spec{
-	Name:       "zmpop",
-	Number:     244,
-	Group:      command.GroupSortedSet,
-	Since:      "7.0.0",
-	Summary:    "Pops the lowest- or highest-scoring members from the first non-empty sorted set",
-	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the number of members removed",
-	Arity:      -4,
-	Flags:      command.Write | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "zmpop",
+	Number:  244,
+	Group:   command.GroupSortedSet,
+	Since:   "7.0.0",
+	Summary: "Pops the lowest- or highest-scoring members from the first non-empty sorted set",
+	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the " +
+		"number of members removed",
+	Arity: -4,
+	Flags: command.Write | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -35,17 +37,19 @@ var zmpopSpec = command.Spec{
 }
 
 var bzmpopSpec = command.Spec{
-	Name:       "bzmpop",
-	Number:     14,
-	Group:      command.GroupSortedSet,
-	Since:      "7.0.0",
-	Summary:    "Blocking variant of ZMPOP",
-	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the number of members removed",
-	Arity:      -5,
-	Flags:      command.Write | command.Blocking | command.MovableKeys,
-	ACL:        command.CatSortedSet,
+	Name:    "bzmpop",
+	Number:  14,
+	Group:   command.GroupSortedSet,
+	Since:   "7.0.0",
+	Summary: "Blocking variant of ZMPOP",
+	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the " +
+		"number of members removed",
+	Arity: -5,
+	Flags: command.Write | command.Blocking | command.MovableKeys,
+	ACL:   command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

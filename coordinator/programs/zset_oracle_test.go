@@ -39,11 +39,13 @@ func (g *zsetGrammar) member() string {
 	if g.IntN(40) == 0 {
 		return strings.Repeat("m", 60+g.IntN(10))
 	}
-	return pick(g, "x", "y", "z", "", "12", "-7", "007", "9223372036854775807", "a\x00b", "\xff", "m1", "m2", "m3", "m4", "m5", "m6")
+	return pick(g, "x", "y", "z", "", "12", "-7", "007", "9223372036854775807", "a\x00b", "\xff", "m1", "m2", "m3",
+		"m4", "m5", "m6")
 }
 
 func (g *zsetGrammar) bound() string {
-	return pick(g, "", "(") + pick(g, g.score(), g.score(), g.score(), "-inf", "+inf", "1e400", "1\x00z", " 2", "infinity", "1_0", "0x1p1")
+	return pick(g, "", "(") +
+		pick(g, g.score(), g.score(), g.score(), "-inf", "+inf", "1e400", "1\x00z", " 2", "infinity", "1_0", "0x1p1")
 }
 
 func (g *zsetGrammar) lexBound() string {
@@ -52,7 +54,8 @@ func (g *zsetGrammar) lexBound() string {
 
 func (g *zsetGrammar) int() string {
 	if g.IntN(12) == 0 {
-		return pick(g, "9223372036854775807", "-9223372036854775808", "9223372036854775808", "x", "", "1.0", "-9223372036854775807")
+		return pick(g, "9223372036854775807", "-9223372036854775808", "9223372036854775808", "x", "", "1.0",
+			"-9223372036854775807")
 	}
 	return strconv.Itoa(g.IntN(16) - 6)
 }

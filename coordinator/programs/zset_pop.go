@@ -21,7 +21,8 @@ var bzpopminSpec = command.Spec{
 	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -2, Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Last: -2, Step: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -44,7 +45,8 @@ var bzpopmaxSpec = command.Spec{
 	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -2, Step: 1}},
+		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
+			Find: command.Find{Last: -2, Step: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

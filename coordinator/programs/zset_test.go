@@ -209,8 +209,13 @@ func TestZsetStoreRollback(t *testing.T) {
 	e := n.engines[0]
 	var j keyspace.Journal
 	var out reply.Writer
-	args := [][]byte{[]byte("~zstore"), []byte("dst"), []byte("zunionstore"), []byte("m"), []byte("\x00\x00\x00\x00\x00\x00\xf0\x3f")}
-	e.Step(&engine.Request{Cmd: n.env.Find("~zstore"), Slot: slot.Of(args[1]), Key: 1, Args: args, Out: &out, Now: n.now}, &j)
+	args := [][]byte{
+		[]byte("~zstore"), []byte("dst"), []byte("zunionstore"), []byte("m"),
+		[]byte("\x00\x00\x00\x00\x00\x00\xf0\x3f"),
+	}
+	e.Step(&engine.Request{
+		Cmd: n.env.Find("~zstore"), Slot: slot.Of(args[1]), Key: 1, Args: args, Out: &out, Now: n.now,
+	}, &j)
 	n.expect("ZRANGE dst 0 -1 WITHSCORES", "*2 $1 m $1 1")
 	e.KS.Rollback(&j)
 	n.expect("ZRANGE dst 0 -1 WITHSCORES", "*2 $3 old $1 7")

@@ -16,7 +16,8 @@ var zunionSpec = command.Spec{
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 1},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -44,7 +45,8 @@ var zunionstoreSpec = command.Spec{
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

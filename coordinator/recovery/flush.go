@@ -42,9 +42,13 @@ func Flush(ctx context.Context, c Cluster, d *topology.Topology) (Durability, er
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
 	for i := range d.Members {
-		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == n }) {
+		if n := d.Members[i].Number; slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+			return a.Primary == n
+		}) {
 			_, synced := replicas[n]
-			durable := slices.DeleteFunc(d.InSyncReplicas(n), func(m *topology.Member) bool { return !replicas[m.Number] })
+			durable := slices.DeleteFunc(d.InSyncReplicas(n), func(m *topology.Member) bool {
+				return !replicas[m.Number]
+			})
 			durability = Durability{durability.Primaries && synced, min(durability.Replicas, len(durable))}
 		}
 	}
@@ -71,7 +75,8 @@ func (f *Flusher) Watch(wanted Durability) func() (durability Durability, enough
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.finished >= next {
-			durability, next, due = Durability{durability.Primaries || f.last.Primaries, max(durability.Replicas, f.last.Replicas)}, f.finished+1, time.Now().Add(pointInterval)
+			durability, next, due = Durability{durability.Primaries || f.last.Primaries,
+				max(durability.Replicas, f.last.Replicas)}, f.finished+1, time.Now().Add(pointInterval)
 		}
 		enough := (durability.Primaries || !wanted.Primaries) && durability.Replicas >= wanted.Replicas
 		if !enough && f.started == f.finished && !time.Now().Before(due) {

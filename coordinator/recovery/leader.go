@@ -73,10 +73,13 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 		disabled := errors.Is(err, errDisabled)
 		if err == nil {
 			l.lastCurrent = began
-		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > maxAge) && l.invalidate(ctx) && !disabled {
-			log.Warn("cannot create a recovery point; a cluster-wide power loss may now leave transactions partially applied", "error", err)
+		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > maxAge) &&
+			l.invalidate(ctx) && !disabled {
+			log.Warn("cannot create a recovery point; a cluster-wide power loss may now leave transactions partially "+
+				"applied", "error", err)
 		}
-		if pause = max(retryInterval, pointInterval-time.Since(began)); wanted || err != nil && !disabled && time.Since(l.lastCurrent) < maxAge {
+		if pause = max(retryInterval, pointInterval-time.Since(began)); wanted ||
+			err != nil && !disabled && time.Since(l.lastCurrent) < maxAge {
 			pause = retryInterval
 		}
 	}
@@ -92,14 +95,17 @@ func (l *leader) invalidate(ctx context.Context) bool {
 // createPoint creates a recovery point unless nothing has changed. The result wanted reports whether a node is waiting
 // for one.
 func (l *leader) createPoint(ctx context.Context, d *topology.Topology) (wanted bool, err error) {
-	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool { return m.Witness || m.State == topology.Down })
+	nodes := slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool {
+		return m.Witness || m.State == topology.Down
+	})
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m topology.Member) bool { return m.DiskID == 0 }) {
 		return false, errDisabled
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	last := l.LastPoint()
-	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold, Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
+	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold,
+		Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: d.LayoutVersion()}}
 	responses, err := broadcast(ctx, l, nodes, r)
 	if slices.ContainsFunc(responses, func(a Response) bool { return a.Disabled }) {
 		return false, errDisabled
@@ -140,7 +146,8 @@ func broadcast(ctx context.Context, c Cluster, nodes []topology.Member, r Reques
 
 func positions(nodes []topology.Member, responses []Response) (all []catalog.LogPosition) {
 	for i, a := range responses {
-		all = append(all, catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: a.Position, BootID: a.Boot})
+		all = append(all,
+			catalog.LogPosition{IncarnationID: nodes[i].IncarnationID, Position: a.Position, BootID: a.Boot})
 	}
 	return all
 }

@@ -26,7 +26,9 @@ type world struct {
 func newWorld() *world {
 	w := &world{d: &topology.Topology{}, beforeStep: func(int, Request) {}}
 	for i := range 3 {
-		w.d.Members = append(w.d.Members, topology.Member{IncarnationID: topology.IncarnationID(i + 1), Capabilities: topology.Capabilities{DiskID: 1}})
+		w.d.Members = append(w.d.Members, topology.Member{
+			IncarnationID: topology.IncarnationID(i + 1), Capabilities: topology.Capabilities{DiskID: 1},
+		})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
 	}
 	return w
@@ -108,7 +110,8 @@ func TestAwaitNewPoint(t *testing.T) {
 		}
 		for _, led := range []bool{true, false} {
 			position, err := w.write(0), w.nodes[0].AwaitNewPoint(t.Context())
-			if last := w.LastPoint(); err != nil || led != (len(last.Positions) > 0) || led && last.PositionOf(1).Position < position {
+			if last := w.LastPoint(); err != nil || led != (len(last.Positions) > 0) ||
+				led && last.PositionOf(1).Position < position {
 				t.Errorf("after position %d, the recovery point is %v: %v", position, last, err)
 			}
 			cancel()

@@ -42,7 +42,8 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 		before = behind()
 	}
 	if behind() > maxApplyQueue+4*size || p.node.Log.Committed() == p.node.Log.Last() {
-		t.Errorf("%d bytes are queued on the replica, and the log is committed up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
+		t.Errorf("%d bytes are queued on the replica, and the log is committed up to %d of %d",
+			behind(), p.node.Log.Committed(), p.node.Log.Last())
 	}
 	c.applyQueued()
 	p.awaitCommit()

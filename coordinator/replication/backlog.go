@@ -85,7 +85,8 @@ func (b *backlog) allocate(n int) []byte {
 
 // dropOldest removes the oldest chunk. The caller must hold b.mu.
 func (b *backlog) dropOldest() {
-	if old := b.chunks[0].records; b.start >= b.sharedUpTo && cap(old) == backlogChunk && len(b.spare) < maxSpareChunks {
+	if old := b.chunks[0].records; b.start >= b.sharedUpTo && cap(old) == backlogChunk &&
+		len(b.spare) < maxSpareChunks {
 		b.spare = append(b.spare, old[:0])
 	}
 	b.start, b.bytes = b.chunks[0].end, b.bytes-len(b.chunks[0].records)
@@ -149,7 +150,9 @@ func (b *backlog) all() []chunk {
 // earlier link and the backlog still covers it. Otherwise it resets the replica and streams from the current position.
 // If returning is set, a reset replica also gets the whole backlog, because it is a preferred primary that still has
 // its shards as of the switchover. expired is true if the replica had a position that the backlog no longer covers.
-func (l *replicaLink) start(ctx context.Context, log *changelog.Log, b *backlog, returning bool) (resumed, expired bool, err error) {
+func (l *replicaLink) start(
+	ctx context.Context, log *changelog.Log, b *backlog, returning bool,
+) (resumed, expired bool, err error) {
 	replicaPos, err := l.requestUint64(ctx, frameGetPosition)
 	if err != nil {
 		return false, false, errors.Join(err, l.cause())
@@ -158,7 +161,8 @@ func (l *replicaLink) start(ctx context.Context, log *changelog.Log, b *backlog,
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		missed, available := b.since(replicaPos)
-		if l.position, resumed, expired = replicaPos, replicaPos > 0 && available, replicaPos > 0 && !available; !resumed {
+		if l.position, resumed, expired = replicaPos, replicaPos > 0 && available, replicaPos > 0 &&
+			!available; !resumed {
 			l.send(make([]byte, lengthBytes), []byte{frameReset}, true)
 			if l.position, missed = position, nil; returning {
 				missed = b.all()

@@ -121,7 +121,8 @@ func (dm diskManager) handleError(c *localReplica, err error) {
 	}
 	_ = c.disk.files.close() // would report the same error
 	c.disk = diskState{failedAt: time.Now()}
-	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary", c.primary.Member,
+	dm.opts.Logger.Error("cannot write replica to disk; keeping it in memory only until the disk recovers", "primary",
+		c.primary.Member,
 		"error", errors.Join(err, os.RemoveAll(replicaDir(dm.opts.Disk.Dir, c.primary.IncarnationID))))
 }
 
@@ -137,7 +138,8 @@ func (dm diskManager) run() {
 			if due {
 				c.whenApplied(func() { dm.rewrite(c, d) })
 			}
-			if due || prev.obsoleteBefore != 0 || prev.files != nil && prev.completeLayout != d.LayoutVersion() && isInSync(d, c) {
+			if due || prev.obsoleteBefore != 0 ||
+				prev.files != nil && prev.completeLayout != d.LayoutVersion() && isInSync(d, c) {
 				dm.save(c, d)
 			}
 		}
@@ -198,7 +200,8 @@ func (dm diskManager) unsavedShards(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// Otherwise the older files hold every shard.
-	if c.disk.files != nil && (c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
+	if c.disk.files != nil &&
+		(c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
 		count = uint64(c.standby.UnsavedCount())
 	}
 	if f := c.disk.files; f != nil && count == 0 {
@@ -324,7 +327,8 @@ func (dm diskManager) removeObsolete() {
 		m := d.ByIncarnation(primary)
 		awaited := m != nil && (m.DiskReplica == d.Self || replicates(d, m.Number))
 		var err error
-		if !awaited && d.LocalMember() != nil && dm.findLocal(primary) == nil && dm.opts.Disk.ShardsDurable(d.LayoutVersion()) && dm.ctx.Err() == nil {
+		if !awaited && d.LocalMember() != nil && dm.findLocal(primary) == nil &&
+			dm.opts.Disk.ShardsDurable(d.LayoutVersion()) && dm.ctx.Err() == nil {
 			// Deleting can be slow, so it is done outside the lock.
 			err = os.Rename(replicaDir(dm.opts.Disk.Dir, primary), trash)
 		}

@@ -23,8 +23,12 @@ import (
 func onDisk(dir string) func(*Options) {
 	return func(o *Options) {
 		o.Disk = DiskOptions{
-			Dir: dir, Policy: func() persist.Policy { return persist.Never }, MinRewriteSize: func() int64 { return math.MaxInt64 },
-			ShardsDurable: func(uint64) bool { return true }, AwaitRecoveryPoint: func(context.Context) error { return nil },
+			Dir: dir, Policy: func() persist.Policy { return persist.Never }, MinRewriteSize: func() int64 {
+				return math.MaxInt64
+			},
+			ShardsDurable: func(uint64) bool { return true }, AwaitRecoveryPoint: func(context.Context) error {
+				return nil
+			},
 		}
 	}
 }
@@ -88,7 +92,9 @@ func TestBaseLoader(t *testing.T) {
 // even if they are rewritten first. That is likely, because the replica has just shrunk.
 func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	dir, durable := t.TempDir(), new(atomic.Bool)
-	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
+	p := newPair(t, 1, onDisk(dir), func(o *Options) {
+		o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() }
+	})
 	p.work(1000)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
@@ -155,7 +161,9 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 // TestSwitchoverIsDurable verifies that a shard is only switched over once it is in the replica's files, and that these
 // are synced before it opens. Otherwise the new primary's log could survive a crash without the data that it modifies.
 func TestSwitchoverIsDurable(t *testing.T) {
-	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
+		o.Disk.Policy = func() persist.Policy { return persist.EverySecond }
+	})
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
@@ -217,7 +225,9 @@ func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 // from it are in the new primary's own data directory.
 func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 	var durable atomic.Bool
-	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
+		o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() }
+	})
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)
 	handed, err := p.replica.AcceptSwitchover(1, []int{0})
@@ -256,7 +266,9 @@ func TestBaseLoaderPrefersNewest(t *testing.T) {
 // TestFailedSyncBlocksSwitchover verifies that no shard is switched over to a replica whose fsync has failed, until it
 // has written new files.
 func TestFailedSyncBlocksSwitchover(t *testing.T) {
-	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) {
+		o.Disk.Policy = func() persist.Policy { return persist.EverySecond }
+	})
 	p.work(100)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the replica to be in sync", p.synced)

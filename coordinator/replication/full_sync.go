@@ -55,7 +55,9 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 // shardsOpen reports whether all shards that the topology assigns to this node are open.
 func (r *remoteReplica) shardsOpen() bool {
 	d := r.mgr.opts.Topology.Load()
-	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool { return d.IsLocal(s.Index) && s.RemotePrimary() != 0 })
+	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool {
+		return d.IsLocal(s.Index) && s.RemotePrimary() != 0
+	})
 }
 
 // missingShards returns the local shards that the replica does not hold. wait is true if more shards are about to open
@@ -69,7 +71,8 @@ func (r *remoteReplica) missingShards(h shardInventory) (list []*shard.Handle, w
 			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !h.importing[i]:
 				// The catalog assumes that in-sync replicas hold the shard once the move commits.
 				wait = true
-			case a.PreferredPrimary != r.id.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
+			case a.PreferredPrimary != r.id.Member &&
+				(a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
 				// The preferred primary still has its data from before the switchover.
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
@@ -105,9 +108,11 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			st.keysLeft += s.Stats().Keys.Load()
 		}
 		if r.progress.Store(new(st)); i == 0 {
-			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
+			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys",
+				st.keysLeft)
 		}
-		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil && !errors.Is(err, shard.ErrGone) {
+		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil &&
+			!errors.Is(err, shard.ErrGone) {
 			return err
 		}
 		r.mgr.counters.fullSyncs.Add(1)
@@ -125,7 +130,9 @@ func (mgr *Manager) SyncProgress() (all []cluster.Move) {
 		if st := replica.progress.Load(); st != nil && st.took > 0 {
 			age := time.Since(st.began)
 			more := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
-			all = append(all, cluster.Move{Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + more, KeysLeft: st.keysLeft - more})
+			all = append(all, cluster.Move{
+				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + more, KeysLeft: st.keysLeft - more,
+			})
 		}
 	}
 	return all

@@ -49,7 +49,8 @@ func TestUnreachableMachine(t *testing.T) {
 	l.silentTicks = 0
 	raw, _ := remote.SyscallConn()
 	_ = raw.Control(func(fd uintptr) { // attach a filter that drops all packets
-		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}})
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
+			&unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}})
 	})
 	if err != nil {
 		t.Skip("packets cannot be dropped here: ", err)

@@ -21,7 +21,9 @@ func TestAdaptiveTimeout(t *testing.T) {
 		l.onAck(l.sent, 0)
 		return ticks
 	}
-	for i, want := range []int{suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1} {
+	for i, want := range []int{
+		suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1,
+	} {
 		if got := dropped(true); got != want {
 			t.Errorf("%d: removed after %d ticks, want %d", i, got, want)
 		}
@@ -99,7 +101,8 @@ func TestLinkWaitsForTopology(t *testing.T) {
 	p.topo.Advance(&d)
 	p.primary.ApplyTopology(&d)
 	p.until("a link to open", func() bool { return p.replica.findLocal(1) != nil })
-	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
+	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
+		nil {
 		t.Fatal("the link started too early")
 	}
 	p.replica.releaseUnneeded(&d)

@@ -166,7 +166,8 @@ func (c *localReplica) applyQueued() {
 			}
 		}
 		c.mu.Lock()
-		if c.queuedBytes -= size; c.paused != nil && c.queuedBytes < maxApplyQueue/2 && (c.waiters == 0 || c.queuedBytes == 0) {
+		if c.queuedBytes -= size; c.paused != nil && c.queuedBytes < maxApplyQueue/2 &&
+			(c.waiters == 0 || c.queuedBytes == 0) {
 			flow := c.paused
 			c.paused = nil
 			flow.Post(flow.Resume)
@@ -258,7 +259,8 @@ func (c *localReplica) applyFrame(b []byte) error {
 // OnClose implements LinkReader. The replica keeps its data.
 func (c *localReplica) OnClose(error) {
 	if err := c.failed.Load(); err != nil && !errors.Is(*err, errFull) {
-		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", c.primary.Member, "error", *err)
+		c.mgr.opts.Logger.Error("local replica is unusable and needs a full sync", "primary", c.primary.Member, "error",
+			*err)
 	}
 	now := time.Now()
 	c.disconnectedAt.Store(&now)
@@ -344,7 +346,8 @@ func (c *localReplica) dropMovedShards(d *topology.Topology) {
 	if !c.closed {
 		c.standby.FreeHandedOff(func(n int) uint64 {
 			a := d.Assignments[n]
-			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.primary.IncarnationID && replicates(d, a.Primary) {
+			if a.UnderReplicated && a.FromSwitchover() && a.PromotedFrom == c.primary.IncarnationID &&
+				replicates(d, a.Primary) {
 				return a.Epoch - 1 // see baseFromOtherReplica
 			}
 			return a.Epoch
@@ -363,7 +366,8 @@ func (c *localReplica) drop() {
 func (c *localReplica) free() {
 	c.standby.Close()
 	if err := c.disk.files.close(); err != nil {
-		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary", c.primary.Member, "error", err)
+		c.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary",
+			c.primary.Member, "error", err)
 	}
 }
 

@@ -119,7 +119,8 @@ func (mgr *Manager) Stats() Stats {
 // New returns a Manager. It opens no links until ApplyTopology is called.
 func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
-	p := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{}, local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
+	p := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
+		local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
 	p.restarting = map[topology.MemberNumber]topology.IncarnationID{}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
@@ -178,7 +179,8 @@ func (mgr *Manager) selectReplicas(d *topology.Topology) {
 	wanted, ready := wantedReplicas(d, mgr.remote), true
 	maps.DeleteFunc(mgr.restarting, func(n topology.MemberNumber, prev topology.IncarnationID) bool {
 		m := d.Member(n)
-		return m == nil || !m.Restarting && m.IncarnationID == prev || !wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
+		return m == nil || !m.Restarting && m.IncarnationID == prev ||
+			!wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
 	for at, permanent := range wanted { // iteration order does not matter
 		m, replica := d.Member(at.Member), mgr.remote[at]
@@ -194,7 +196,8 @@ func (mgr *Manager) selectReplicas(d *topology.Topology) {
 	for at, replica := range mgr.remote {
 		m := d.Member(at.Member)
 		permanent, known := wanted[at]
-		obsolete := m == nil || m.IncarnationID != at.IncarnationID || m.State == topology.Down || replica.switchbackOnly && (permanent || !known)
+		obsolete := m == nil || m.IncarnationID != at.IncarnationID || m.State == topology.Down ||
+			replica.switchbackOnly && (permanent || !known)
 		if obsolete || !known && placement.CanDropReplica(d, m, ready) {
 			replica.cancel()
 		}
@@ -210,7 +213,8 @@ func wantedReplicas(d *topology.Topology, remote map[topology.Replica]*remoteRep
 		return wanted
 	}
 	for _, a := range d.Assignments {
-		if preferred := d.Member(a.PreferredPrimary); a.Primary == d.Self && preferred != nil && preferred.State == topology.Up {
+		if preferred := d.Member(a.PreferredPrimary); a.Primary == d.Self && preferred != nil &&
+			preferred.State == topology.Up {
 			wanted[topology.Replica{Member: preferred.Number, IncarnationID: preferred.IncarnationID}] = false
 		}
 	}
@@ -285,7 +289,8 @@ func (mgr *Manager) Expire() {
 func (mgr *Manager) prune(d *topology.Topology) {
 	me := d.LocalMember()
 	for n, prev := range mgr.retained {
-		if a := d.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != d.Self || a.Epoch > prev.epoch+1 {
+		if a := d.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != d.Self ||
+			a.Epoch > prev.epoch+1 {
 			delete(mgr.retained, n)
 			mgr.wg.Go(prev.ks.Close)
 		}
@@ -294,8 +299,10 @@ func (mgr *Manager) prune(d *topology.Topology) {
 		m := d.Member(c.primary.Member)
 		switch {
 		case failover.Needed(d, process), failover.HoldsOutcomes(d, process) && !c.disconnectedFor(outcomeRetention):
-		case m != nil && m.IncarnationID == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.disconnectedFor(disconnectedRetention)):
-		case m == nil && !c.disconnectedFor(disconnectedRetention), !d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
+		case m != nil && m.IncarnationID == process &&
+			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.disconnectedFor(disconnectedRetention)):
+		case m == nil && !c.disconnectedFor(disconnectedRetention),
+			!d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
 		default:
 			delete(mgr.local, process)
 			mgr.wg.Go(c.drop)

@@ -39,7 +39,8 @@ func (c *localReplica) accounts() replay.Accounts {
 		return replay.Accounts{}
 	}
 	m := d.Member(c.primary.Member)
-	if m == nil || m.IncarnationID != c.primary.IncarnationID || !replicates(d, m.Number) || c.disconnectedAt.Load() != nil && !isInSync(d, c) {
+	if m == nil || m.IncarnationID != c.primary.IncarnationID || !replicates(d, m.Number) ||
+		c.disconnectedAt.Load() != nil && !isInSync(d, c) {
 		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
 	}
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
@@ -130,7 +131,8 @@ func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 // warnFull logs that the replica is short of memory. It does not log again until the replica has been back in sync.
 func (r *remoteReplica) warnFull() {
 	if !r.warnedFull {
-		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "replica", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "replica",
+			r.member.Name)
 	}
 	r.warnedFull = true
 }

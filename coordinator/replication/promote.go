@@ -44,7 +44,9 @@ func (mgr *Manager) Promote(primary topology.IncarnationID) (all *replay.State, 
 // promoteFromDisk is like Promote, for a replica that a previous incarnation of this node left on disk.
 func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
 	epochs := failover.PromotedShards(d, primary, 0)
-	at := slices.IndexFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == primary })
+	at := slices.IndexFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
+		return f.IncarnationID == primary
+	})
 	if len(epochs) == 0 || at < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
 		return nil, nil
 	}
@@ -60,7 +62,8 @@ func (p promoter) promoteFromDisk(d *topology.Topology, primary topology.Incarna
 
 func (p promoter) logDiskError(err error) {
 	if err != nil {
-		p.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint", "error", err)
+		p.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint",
+			"error", err)
 	}
 }
 

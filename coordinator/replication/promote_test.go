@@ -69,7 +69,9 @@ func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promot
 	d := *r.topo.Load()
 	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, primary, 3
 	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: primary, SourceLog: promoted}}
-	a := topology.Assignment{Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true}
+	a := topology.Assignment{
+		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true,
+	}
 	a.SurvivingReplicas[0] = 3
 	d.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
 	r.topo.Advance(&d)
@@ -116,12 +118,15 @@ func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	connect(t, 2, changelog.New(), r.replica)
 	d := *r.topo.Load()
 	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
-	d.Members = []topology.Member{{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}
+	d.Members = []topology.Member{
+		{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3},
+	}
 	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
 	r.replica.mu.Lock()
 	r.replica.prune(&d)
 	r.replica.mu.Unlock()
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2},
+		{IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.topo.Advance(&d)
 	all, err := r.replica.Promote(2)
 	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {

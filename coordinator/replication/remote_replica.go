@@ -63,7 +63,8 @@ const (
 // startReplica starts the goroutine that replicates to m and reconnects after failures. The caller must hold mgr.mu.
 func (mgr *Manager) startReplica(m topology.Member, at topology.Replica, switchbackOnly bool) *remoteReplica {
 	ctx, cancel := context.WithCancel(mgr.ctx)
-	replica := &remoteReplica{mgr: mgr, id: at, member: m, switchbackOnly: switchbackOnly, cancel: cancel, topologyChanged: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
+	replica := &remoteReplica{mgr: mgr, id: at, member: m, switchbackOnly: switchbackOnly, cancel: cancel,
+		topologyChanged: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
 	mgr.wg.Go(func() {
 		defer mgr.removeReplica(replica)
 		defer cancel()
@@ -111,7 +112,8 @@ func (r *remoteReplica) tick() {
 		r.silentTicks = 0
 	}
 	if r.silentTicks == unreachableTicks {
-		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "replica", r.member.Name)
+		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "replica",
+			r.member.Name)
 	}
 	if r.unreachable() != wasUnreachable {
 		r.mgr.wg.Go(func() { r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) })
@@ -204,7 +206,8 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	if err == nil {
 		r.state.Store(stateInSync)
 		r.warnedFull = false
-		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration", time.Since(began).Round(time.Millisecond))
+		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration",
+			time.Since(began).Round(time.Millisecond))
 		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // previous replicas may no longer be needed
 		err = r.maintain(ctx, l)
 	}
@@ -362,7 +365,8 @@ func (mgr *Manager) onAllReplicas(shard int, epoch uint64) bool {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	for _, o := range mgr.remote {
-		if h, l := o.inventory.Load(), o.link.Load(); l != nil && l.isSynchronous() && (h == nil || h.epochs[shard] != epoch) {
+		if h, l := o.inventory.Load(), o.link.Load(); l != nil && l.isSynchronous() &&
+			(h == nil || h.epochs[shard] != epoch) {
 			return false
 		}
 	}

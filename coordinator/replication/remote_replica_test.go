@@ -94,10 +94,12 @@ func (c *faultyConn) Write(b []byte) (int, error) {
 
 func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
-	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
+	p := &pair{t: t, breaks: make(chan int64, 100),
+		node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
-		Members: []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}, Assignments: make([]topology.Assignment, shards),
+		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}},
+		Assignments: make([]topology.Assignment, shards),
 	}
 	for i := range d.Assignments {
 		d.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
@@ -110,8 +112,10 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	o := Options{
 		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(topology.MemberNumber) bool { return true },
-		Memory:    Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 { return math.MaxInt64 }},
-		Isolated:  func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
+		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
+			return math.MaxInt64
+		}},
+		Isolated: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
 		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
 		EnableLog: func(context.Context) error { return nil },
 		Dial: func(context.Context, *topology.Member) (net.Conn, error) {
@@ -213,7 +217,8 @@ func (p *pair) compare(all *replay.State, err error) {
 func (p *pair) awaitCommit() {
 	p.t.Helper()
 	p.node.Log.Flush()
-	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
+	for end := time.Now().Add(time.Minute); p.node.Log.Committed() <
+		p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
 			p.t.Fatal("timed out waiting for the log to commit")
 		}
@@ -324,7 +329,8 @@ func TestParseInventory(t *testing.T) {
 	if _, err := parseInventory(make([]byte, 17)); err == nil {
 		t.Error("a 17-byte inventory was accepted")
 	}
-	h, err := parseInventory(slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
+	h, err := parseInventory(
+		slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
 	if err != nil || h.epochs[0] != 7 || !h.importing[1] {
 		t.Error(h, err)
 	}
@@ -344,7 +350,9 @@ func TestLinksResume(t *testing.T) {
 			p.primary.Tick()
 			before := p.primary.Stats()
 			p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
-			p.until("a new link to resume", func() bool { return p.primary.Stats().Resumed > before.Resumed && p.synced() })
+			p.until("a new link to resume", func() bool {
+				return p.primary.Stats().Resumed > before.Resumed && p.synced()
+			})
 			if now := p.primary.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
 			}

@@ -43,7 +43,8 @@ const retainedShardTimeout = time.Second
 // it. It is the callback that replay.Replay uses for that purpose. It may wait, because the new primary's log can
 // arrive before this node learns of the switchover.
 func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
-	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil &&
+		time.Now().Before(end); time.Sleep(time.Millisecond) {
 		here := false
 		mgr.opts.Shards[shard].Call(func(e *engine.Engine) { here = !e.Closed() && e.Epoch() == epoch })
 		mgr.mu.Lock()

@@ -50,7 +50,8 @@ func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber
 	var to *remoteReplica
 	for at, replica := range mgr.remote {
 		m := d.Member(at.Member)
-		if replica.inState(stateInSync) && m != nil && m.State == topology.Up && (member == at.Member || member == 0 && (to == nil || at.Member < to.id.Member)) {
+		if replica.inState(stateInSync) && m != nil && m.State == topology.Up &&
+			(member == at.Member || member == 0 && (to == nil || at.Member < to.id.Member)) {
 			to = replica
 		}
 	}
@@ -73,7 +74,8 @@ func (mgr *Manager) FailoverPending() bool {
 	d := mgr.opts.Topology.Load()
 	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(d), func(c *localReplica) bool {
 		n := c.primary.Member
-		return isInSync(d, c) && len(d.InSyncReplicas(n)) == 1 && (c.disconnectedFor(0) || mgr.opts.Suspected(n) || d.Member(n).State == topology.Down) &&
+		return isInSync(d, c) && len(d.InSyncReplicas(n)) == 1 &&
+			(c.disconnectedFor(0) || mgr.opts.Suspected(n) || d.Member(n).State == topology.Down) &&
 			slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == n })
 	})
 }
@@ -114,13 +116,16 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 		if len(borrowed) == 0 || m == nil || m.IncarnationID != r.id.IncarnationID || m.State != topology.Up {
 			return nil
 		}
-		if me := d.LocalMember(); me != nil && replicates(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, pollInterval) {
+		if me := d.LocalMember(); me != nil && replicates(d, m.Number) && !m.HasInSyncReplica(me) &&
+			time.Since(began) < reverseLinkTimeout && sleep(ctx, pollInterval) {
 			continue
 		}
 		if _, err := r.fullSync(ctx, l); err != nil {
 			return err
 		}
-		if err := awaitSaved(ctx, r, l, func() bool { return len(borrowedShards(r.mgr.opts.Topology.Load(), r.id.Member)) > 0 }); err != nil {
+		if err := awaitSaved(ctx, r, l, func() bool {
+			return len(borrowedShards(r.mgr.opts.Topology.Load(), r.id.Member)) > 0
+		}); err != nil {
 			return err
 		}
 		if err := r.switchover(ctx, l, borrowed, false); l.cause() != nil || ctx.Err() != nil {
@@ -138,7 +143,8 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 	began := time.Now()
 	shards, epochs := make([]*shard.Handle, len(list)), make([]topology.StoredShard, len(list))
 	for i, n := range list {
-		shards[i], epochs[i] = r.mgr.opts.Shards[n], topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
+		shards[i], epochs[i] =
+			r.mgr.opts.Shards[n], topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {
@@ -160,7 +166,8 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 	}) {
 		time.Sleep(time.Millisecond)
 	}
-	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(list), "duration", time.Since(began))
+	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(list), "duration",
+		time.Since(began))
 	return err
 }
 
@@ -216,7 +223,8 @@ func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs
 		return err
 	}
 	h, err := parseInventory(b)
-	if err == nil && slices.ContainsFunc(epochs, func(k topology.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
+	if err == nil &&
+		slices.ContainsFunc(epochs, func(k topology.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
 		err = errIncomplete
 	}
 	for err == nil && r.mgr.opts.Log.Committed() < position {
@@ -235,7 +243,8 @@ const swapTimeout = 2 * time.Second
 // under-replicated until a full sync completes.
 func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool {
 	d := mgr.opts.Topology.Load()
-	if d.Assignments[shard].PreferredPrimary != 0 || !replicates(d, to) || !slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *topology.Member) bool { return m.Number == to }) {
+	if d.Assignments[shard].PreferredPrimary != 0 || !replicates(d, to) ||
+		!slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *topology.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, swapTimeout)

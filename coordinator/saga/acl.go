@@ -25,7 +25,8 @@ const maxDenials = 1024
 
 var deniedInScript = [...]reply.Error{
 	acl.DeniedCommand: "ERR The user executing the script can't run this command or subcommand",
-	acl.DeniedKey:     "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
+	acl.DeniedKey: "ERR The user executing the script can't access at least one of the keys mentioned in the " +
+		"command arguments",
 	acl.DeniedChannel: "ERR The user executing the script can't publish to the channel mentioned in the command",
 }
 

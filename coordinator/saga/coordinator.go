@@ -114,7 +114,8 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	if escalator != nil && !escalator.OnEventLoop() {
 		escalator = nil
 	}
-	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, links: c.links[:0], round: round{places: c.places[:0]}, coordinatorBuffers: c.coordinatorBuffers}
+	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, links: c.links[:0],
+		round: round{places: c.places[:0]}, coordinatorBuffers: c.coordinatorBuffers}
 }
 
 // UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
@@ -136,14 +137,16 @@ func (c *Coordinator) beginAttempt() {
 	c.phase.to(running)
 	c.noteFailedParticipants()
 	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
-	c.links, c.attemptState, c.round = c.links[:0], attemptState{began: c.env.Liveness.now()}, round{places: c.places[:0]}
+	c.links, c.attemptState, c.round =
+		c.links[:0], attemptState{began: c.env.Liveness.now()}, round{places: c.places[:0]}
 	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
 		c.run = &c.planRun
 		c.run.resetForPlan(c.env, c.call, plan)
 		return
 	}
 	spec := &c.env.commands[c.call.Cmd.ID]
-	c.run = c.env.newRun(c.call, c.escalator != nil, c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
+	c.run = c.env.newRun(c.call, c.escalator != nil,
+		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.sharedLocks = c.env.sharesLocks(c.call)
 	f := c.env.newFootprint()
 	f.collect(c.call)
@@ -240,7 +243,8 @@ func (c *Coordinator) conclude() {
 }
 
 func (c *Coordinator) writes() bool {
-	return len(c.run.finalSteps) > 0 || c.run.blocked != nil || slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
+	return len(c.run.finalSteps) > 0 || c.run.blocked != nil ||
+		slices.ContainsFunc(c.links, func(l link) bool { return l.wrote })
 }
 
 // prepare sends prepare requests to the participants that have not had one, and reports whether there were any. The
@@ -345,7 +349,8 @@ func (c *Coordinator) PostDone() {
 // WaitsForLocks reports whether the saga is waiting for another saga's locks, including those that only its deferred
 // steps need.
 func (c *Coordinator) WaitsForLocks() bool {
-	return (c.phase == running || c.phase == concluding) && slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.waitsForLocks })
+	return (c.phase == running || c.phase == concluding) &&
+		slices.ContainsFunc(c.links, func(l link) bool { return l.waiting && l.waitsForLocks })
 }
 
 // Tick resends the requests that have gone unanswered since the previous tick, and retries an attempt that was waiting

@@ -59,8 +59,12 @@ func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
 // resetRun is like newRun, but reuses the memory of a finished run.
 func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	*r = run{
-		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop, useWorkspace: withWorkspace,
-		tx: Tx{buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0], index: r.tx.index}},
+		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop,
+		useWorkspace: withWorkspace,
+		tx: Tx{
+			buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]},
+				steps: r.tx.steps[:0], index: r.tx.index},
+		},
 	}
 	if call.Block != nil {
 		r.call.Block = func(b *Blocked) { r.blocked = b }
@@ -102,7 +106,9 @@ func (r *run) resetForPlan(e *Env, call *Call, plan *Plan) {
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
-		env: e, buffers: buffers{scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0]},
+		env: e, buffers: buffers{
+			scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0],
+		},
 	}
 	r.out.Limit(r.tx.ReplyLimit())
 }

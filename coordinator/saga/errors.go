@@ -10,9 +10,11 @@ const (
 	ErrDown reply.Error = "CLUSTERDOWN The primary for one of the keys is down; the command had no effect"
 	// ErrUnsupported means that the primary of a shard does not support a command that the call needs. The call had no
 	// effect.
-	ErrUnsupported reply.Error = "ERR This command needs a node that runs an older version of Troupe and does not support it; the command had no effect"
+	ErrUnsupported reply.Error = "ERR This command needs a node that runs an older version of Troupe and does not " +
+		"support it; the command had no effect"
 	// ErrUnknown means that the call may or may not have been executed.
-	ErrUnknown reply.Error = "UNKNOWN The primary for one of the keys went down; the command may or may not have been executed"
+	ErrUnknown reply.Error = "UNKNOWN The primary for one of the keys went down; the command may or may not have " +
+		"been executed"
 )
 
 // HadNoEffect reports whether a reply says that the call failed without any effect.

@@ -105,7 +105,8 @@ func (t *Tx) beginScript(what *script.Request) script.Flags {
 	req, caller := &t.script.req, &t.script.caller
 	*req = *what
 	flags := declaredFlags(t.env.Scripts, req)
-	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0, allowOOM: flags&script.AllowOOM != 0}
+	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0,
+		allowOOM: flags&script.AllowOOM != 0}
 	return flags
 }
 
@@ -307,7 +308,8 @@ func (c *scriptCaller) recordCall(call ScriptCall, response []byte) {
 // clearPropagatedError clears the error of the last call if the script returns that same error. The script's reply is
 // counted too, so the error would otherwise count twice.
 func (c *scriptCaller) clearPropagatedError(response []byte) {
-	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed && bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
+	if n := len(c.calls) - 1; n >= 0 && c.calls[n].Failed &&
+		bytes.HasPrefix(response, bytes.TrimSpace(c.calls[n].Error)) {
 		c.calls[n].Error = nil
 	}
 }

@@ -12,7 +12,8 @@ func TestKillSlowSparesOthers(t *testing.T) {
 	r.Tick(1200, 500)
 	fast := r.begin(3, 1200, nil)
 	r.mayWrite(wrote)
-	if k := r.KillSlow(EvalScript); k != (KillResult{Running: 3, Oldest: 1000}) || slow.kill.Load() || fast.kill.Load() {
+	if k := r.KillSlow(EvalScript); k != (KillResult{Running: 3, Oldest: 1000}) || slow.kill.Load() ||
+		fast.kill.Load() {
 		t.Errorf("with no slow scripts: %+v", k)
 	}
 	r.Tick(1600, 500)

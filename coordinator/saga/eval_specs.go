@@ -19,10 +19,13 @@ var evalSpec = command.Spec{
 	Summary:    "Executes a Lua script",
 	Complexity: "Depends on the script",
 	Arity:      -3,
-	Flags:      command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate | command.NoMandatoryKeys | command.MovableKeys,
-	ACL:        command.CatScripting,
+	Flags: command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate |
+		command.NoMandatoryKeys | command.MovableKeys,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "How a script uses its keys is not known in advance, so read and write access is assumed"},
+		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2},
+			Find:  command.Find{ByCount: true, Step: 1, First: 1},
+			Notes: "How a script uses its keys is not known in advance, so read and write access is assumed"},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -41,10 +44,12 @@ var evalshaSpec = command.Spec{
 	Summary:    "Executes a cached Lua script identified by its SHA1 digest",
 	Complexity: "Depends on the script",
 	Arity:      -3,
-	Flags:      command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate | command.NoMandatoryKeys | command.MovableKeys | command.BySHA,
-	ACL:        command.CatScripting,
+	Flags: command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate |
+		command.NoMandatoryKeys | command.MovableKeys | command.BySHA,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -63,10 +68,12 @@ var evalRoSpec = command.Spec{
 	Summary:    "Executes a Lua script in read-only mode",
 	Complexity: "Depends on the script",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys | command.MovableKeys,
-	ACL:        command.CatScripting,
+	Flags: command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys |
+		command.MovableKeys,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "How a script uses its keys is not known in advance, so full read access is assumed"},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1,
+			First: 1}, Notes: "How a script uses its keys is not known in advance, so full read access is assumed"},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -85,10 +92,12 @@ var evalshaRoSpec = command.Spec{
 	Summary:    "Executes a cached Lua script, identified by its SHA1 digest, in read-only mode",
 	Complexity: "Depends on the script",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys | command.MovableKeys | command.BySHA,
-	ACL:        command.CatScripting,
+	Flags: command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys |
+		command.MovableKeys | command.BySHA,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2},
+			Find: command.Find{ByCount: true, Step: 1, First: 1}},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -107,10 +116,13 @@ var fcallSpec = command.Spec{
 	Summary:    "Calls a library function",
 	Complexity: "Depends on the function",
 	Arity:      -3,
-	Flags:      command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate | command.NoMandatoryKeys | command.MovableKeys,
-	ACL:        command.CatScripting,
+	Flags: command.NoScript | command.Stale | command.SkipMonitor | command.MayReplicate |
+		command.NoMandatoryKeys | command.MovableKeys,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "How a function uses its keys is not known in advance, so read and write access is assumed"},
+		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 2},
+			Find:  command.Find{ByCount: true, Step: 1, First: 1},
+			Notes: "How a function uses its keys is not known in advance, so read and write access is assumed"},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -129,10 +141,12 @@ var fcallRoSpec = command.Spec{
 	Summary:    "Calls a library function in read-only mode",
 	Complexity: "Depends on the function",
 	Arity:      -3,
-	Flags:      command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys | command.MovableKeys,
-	ACL:        command.CatScripting,
+	Flags: command.ReadOnly | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys |
+		command.MovableKeys,
+	ACL: command.CatScripting,
 	Keys: []command.KeySpec{
-		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1, First: 1}, Notes: "How a function uses its keys is not known in advance, so full read access is assumed"},
+		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1,
+			First: 1}, Notes: "How a function uses its keys is not known in advance, so full read access is assumed"},
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{

@@ -87,7 +87,8 @@ func (f *footprint) mayUseAnyShard(call *Call) bool {
 		anywhere := f.env.commands[cmd.ID].AnyShard
 		return anywhere != nil && anywhere(args)
 	}
-	return finds(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return finds(q.Cmd, q.Args) })
+	return finds(call.Cmd, call.Args) ||
+		slices.ContainsFunc(call.Queue, func(q Queued) bool { return finds(q.Cmd, q.Args) })
 }
 
 // selectName is the name of SELECT, which changes the database for the rest of a transaction.

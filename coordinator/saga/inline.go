@@ -83,7 +83,8 @@ func (e *Env) LoopSafe(call *Call) bool {
 
 // IsDynamic reports whether the call's program may take long or use keys that are not known before it runs.
 func (e *Env) IsDynamic(call *Call) bool {
-	return e.isDynamic(call.Cmd, call.Args) || slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.isDynamic(q.Cmd, q.Args) })
+	return e.isDynamic(call.Cmd, call.Args) ||
+		slices.ContainsFunc(call.Queue, func(q Queued) bool { return e.isDynamic(q.Cmd, q.Args) })
 }
 
 func (r *registry) isDynamic(cmd *command.Info, args [][]byte) bool {

@@ -25,8 +25,10 @@ const maxDuplicateSearch = 4
 // CanInterleave reports whether the call can join an interleaved batch, and whether it is read-only.
 func (r *registry) CanInterleave(call *Call) (ok, reads bool) {
 	c := &r.commands[call.Cmd.ID]
-	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil || r.isDynamic(call.Cmd, call.Args) ||
-		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil || call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
+	if len(call.Queue) > 0 || call.Resumed || call.hasClientState() || c.Run == nil ||
+		r.isDynamic(call.Cmd, call.Args) ||
+		call.Cmd.Route != command.RouteSaga && c.StartSlot == nil ||
+		call.Cmd.Flags&(command.Internal|command.Blocking) != 0 {
 		return false, false
 	}
 	return true, c.SharesLocks != nil && c.SharesLocks(call.Args)
@@ -96,7 +98,8 @@ func findDuplicate(calls []Call, call *Call) int {
 		return -1
 	}
 	for i := range calls[:min(len(calls), maxDuplicateSearch)] {
-		if c := &calls[i]; c.Cmd == call.Cmd && c.NodeScope == call.NodeScope && slices.EqualFunc(c.Args[1:], call.Args[1:], bytes.Equal) {
+		if c := &calls[i]; c.Cmd == call.Cmd && c.NodeScope == call.NodeScope &&
+			slices.EqualFunc(c.Args[1:], call.Args[1:], bytes.Equal) {
 			return i
 		}
 	}

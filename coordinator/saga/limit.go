@@ -89,7 +89,8 @@ func (c *Coordinator) noteFailedParticipants() {
 	d := c.env.topology()
 	failed := func(l link) bool {
 		m := d.Member(l.to)
-		return l.stepsSent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == topology.Down)
+		return l.stepsSent && l.to != d.Self &&
+			(l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == topology.Down)
 	}
 	if !slices.ContainsFunc(c.links, failed) {
 		return

@@ -28,7 +28,8 @@ type readahead struct {
 
 // noteReply remembers the reply to a script's command if it may contain key names.
 func (r *run) noteReply(cmd *command.Info, reply []byte) {
-	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes && reply[0] == '*' {
+	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes &&
+		reply[0] == '*' {
 		r.readahead = readahead{reply: slices.Clone(reply), window: minReadahead}
 	}
 }

@@ -213,7 +213,9 @@ func (c *Coordinator) abort() {
 
 // mayBePreparedRemotely reports whether a participant on another node may be prepared while none has refused.
 func (c *Coordinator) mayBePreparedRemotely() bool {
-	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool { return l.prepareSent && l.mayHaveArrived && l.to != c.topo.Self })
+	return !c.refused && slices.ContainsFunc(c.links, func(l link) bool {
+		return l.prepareSent && l.mayHaveArrived && l.to != c.topo.Self
+	})
 }
 
 // finishAbort runs once every participant that was told to abort has responded. It fails, escalates or retries the

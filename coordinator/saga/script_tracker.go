@@ -56,7 +56,8 @@ func (k ScriptKind) KillCommand() string {
 
 // BusyError returns the error that commands get while a script of this kind is slow.
 func (k ScriptKind) BusyError() reply.Error {
-	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.KillCommand() + " or SHUTDOWN NOSAVE.")
+	return reply.Error("BUSY Redis is busy running a script. You can only call " + k.KillCommand() +
+		" or SHUTDOWN NOSAVE.")
 }
 
 // FunctionCall describes a running FCALL.

@@ -18,7 +18,8 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	if slow := r.Tick(1049, 50); len(slow) != 0 || r.Busy() {
 		t.Fatalf("slow before the threshold: %v", slow)
 	}
-	if slow := r.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60, EvalScript}) || slow[1] != (SlowScript{2, 50, EvalScript}) || !r.Busy() {
+	if slow := r.Tick(1060, 50); len(slow) != 2 || slow[0] != (SlowScript{1, 60, EvalScript}) ||
+		slow[1] != (SlowScript{2, 50, EvalScript}) || !r.Busy() {
 		t.Fatalf("slow at the threshold: %v", slow)
 	}
 	if slow := r.Tick(1061, 50); len(slow) != 0 {

@@ -137,7 +137,8 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 		switch d := r.workspace; {
 		case !steps[i].fitsWorkspace(t), d != nil && d.shardOnly.has(name):
 			return false
-		case d != nil && d.keys.has(name), slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) }):
+		case d != nil && d.keys.has(name),
+			slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) }):
 		default:
 			names = append(names, bytes.Clone(name))
 		}

@@ -28,7 +28,8 @@ func TestArgTablesAreReset(t *testing.T) {
 	} {
 		keys := [][]byte{[]byte("a"), []byte("b")}
 		eval(t, e, "pcall(function() "+harm+" end)", Request{Keys: keys, Args: keys[:1]})
-		if got, want := eval(t, e, look, Request{Keys: keys[:1]}), "*7\r\n:1\r\n:0\r\n:1\r\n:1\r\n$3\r\nnil\r\n$3\r\nnil\r\n$3\r\nnil\r\n"; got != want {
+		if got, want := eval(t, e, look, Request{Keys: keys[:1]}),
+			"*7\r\n:1\r\n:0\r\n:1\r\n:1\r\n$3\r\nnil\r\n$3\r\nnil\r\n$3\r\nnil\r\n"; got != want {
 			t.Errorf("after %s: %q", harm, got)
 		}
 	}
@@ -41,7 +42,8 @@ func TestManyArgs(t *testing.T) {
 		for i := range n {
 			keys, args = append(keys, fmt.Appendf(nil, "k%d", i)), append(args, fmt.Appendf(nil, "a%d", i))
 		}
-		got := eval(t, e, "return #KEYS .. #ARGV .. tostring(KEYS[#KEYS]) .. tostring(ARGV[#ARGV])", Request{Keys: keys, Args: args})
+		got := eval(t, e, "return #KEYS .. #ARGV .. tostring(KEYS[#KEYS]) .. tostring(ARGV[#ARGV])",
+			Request{Keys: keys, Args: args})
 		want := fmt.Sprintf("%d%dk%da%d", n, n, n-1, n-1)
 		if n == 0 {
 			want = "00nilnil"
@@ -59,7 +61,9 @@ func TestShortScriptsAllocateNothing(t *testing.T) {
 		"redis.call('DECRBY', KEYS[1], 1) return redis.call('INCRBY', KEYS[2], 1)",
 		"if redis.call('GET', KEYS[1]) == 1 then return ARGV[1] end",
 	} {
-		req := Request{Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")}, Caller: noop{}}
+		req := Request{
+			Body: []byte(body), Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("x")}, Caller: noop{},
+		}
 		var out reply.Writer
 		run := func() {
 			out.Buf = out.Buf[:0]

@@ -27,7 +27,8 @@ const (
 )
 
 var errCacheFull = reply.Error(fmt.Sprintf(
-	"ERR Loaded scripts are limited to %d MiB in total. Use SCRIPT FLUSH to remove them, or pass changing values as arguments",
+	"ERR Loaded scripts are limited to %d MiB in total. Use SCRIPT FLUSH to remove them, or pass changing values as "+
+		"arguments",
 	MaxLoadedBytes>>20))
 
 // entry is a cached script.

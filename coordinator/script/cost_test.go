@@ -115,9 +115,11 @@ func TestLargeFunctions(t *testing.T) {
 		"local x, z = 1, 0 " + series("z = z * x - %d * z ", 12_000) + "return x":         ":1\r\n",
 		"local t = {" + series("'%d',", 300) + "} local z = #t - 300 return z * -1 .. ''": "$2\r\n-0\r\n",
 		"local x = 3 return x" + strings.Repeat(" * x % 7", 1500):                         ":3\r\n",
-		"local a" + series(", a%d", 200):                                                  "more than 200 local variables",
-		"return [" + strings.Repeat("=", 1e5) + "[" + strings.Repeat("]=", 1e5):           "unfinished long string",
-		strings.Repeat(" ", MaxScriptBytes+1):                                             "chunk is larger than 12 MiB",
+		"local a" +
+			series(", a%d", 200): "more than 200 local variables",
+		"return [" + strings.Repeat("=", 1e5) + "[" + strings.Repeat("]=", 1e5): "unfinished long string",
+		strings.Repeat(" ", MaxScriptBytes+1): "chunk is larger " +
+			"than 12 MiB",
 	} {
 		if got := eval(t, e, body, Request{}); !strings.Contains(got, want) {
 			t.Errorf("%.60s: got %.200q, want %q", body, got, want)
@@ -174,7 +176,8 @@ func TestLibrariesShareABudget(t *testing.T) {
 }
 
 func TestFindLongNeedle(t *testing.T) {
-	const body = "local a = string.rep('a', 100) return {(a .. a .. 'b'):find(a .. 'b', 1, true), a:find(a .. 'b') or 0}"
+	const body = "local a = string.rep('a', 100) return {(a .. a .. 'b'):find(a .. 'b', 1, true), a:find(a .. " +
+		"'b') or 0}"
 	if got := eval(t, New(Options{}), body, Request{}); got != "*2\r\n:101\r\n:0\r\n" {
 		t.Errorf("got %q", got)
 	}

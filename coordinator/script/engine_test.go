@@ -16,7 +16,8 @@ func TestCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.Load([]byte("return (")); err == nil || !strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
+	if _, err := e.Load([]byte("return (")); err == nil ||
+		!strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
 		t.Errorf("a broken script: %v", err)
 	}
 	if got, flags, ok := e.Script([]byte(sha)); !ok || got != body || flags != NoWrites|AllowOOM {
@@ -27,7 +28,8 @@ func TestCache(t *testing.T) {
 	}
 	ask := func() string {
 		var out reply.Writer
-		if err := e.Run(&Request{SHA: []byte(strings.ToUpper(sha)), Keys: [][]byte{[]byte("k")}, Caller: &fake{}, ReadOnly: true}, &out); err != nil {
+		if err := e.Run(&Request{SHA: []byte(strings.ToUpper(sha)), Keys: [][]byte{[]byte("k")}, Caller: &fake{},
+			ReadOnly: true}, &out); err != nil {
 			t.Fatal(err)
 		}
 		return string(out.Buf)

@@ -104,7 +104,9 @@ func (s *Functions) Len() int { return len(s.byName) }
 
 // Library returns the library with the given name, or nil if there is none.
 func (s *Functions) Library(name string) *Library {
-	i, ok := slices.BinarySearchFunc(s.Libraries, name, func(l *Library, name string) int { return cmp.Compare(l.Name, name) })
+	i, ok := slices.BinarySearchFunc(s.Libraries, name, func(l *Library, name string) int {
+		return cmp.Compare(l.Name, name)
+	})
 	if !ok {
 		return nil
 	}
@@ -129,7 +131,9 @@ func (s *Functions) Bytes() (n int) {
 
 // With returns the union of two sets. If replace is set, libraries in more replace those with the same names.
 func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
-	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool { return replace && more.Library(l.Name) != nil })
+	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool {
+		return replace && more.Library(l.Name) != nil
+	})
 	return NewFunctions(append(kept, more.Libraries...))
 }
 

@@ -51,8 +51,10 @@ var hostile = []string{
 	"redis.call('raw','*3\\r\\n:1\\r\\n')", "redis.call('raw','')", "redis.call('raw','garbage')",
 	"redis.call('raw','$-5\\r\\n')", "redis.call('raw','$999999999999\\r\\n')", "redis.call('raw','*99999999\\r\\n')",
 	"redis.setresp(3) redis.call('raw','%1\\r\\n_\\r\\n_\\r\\n') return 1",
-	"redis.setresp(3) return redis.call('raw','=5\\r\\ntxt:a\\r\\n')", "redis.setresp(3) redis.call('raw','=1\\r\\na\\r\\n')",
-	"#!lua flags=\nreturn 1", "#!", "#!lua  \n", "goto x ::x:: return 1", "return ...", "local function f(...) return f(...,1) end f()",
+	"redis.setresp(3) return redis.call('raw','=5\\r\\ntxt:a\\r\\n')",
+	"redis.setresp(3) redis.call('raw','=1\\r\\na\\r\\n')",
+	"#!lua flags=\nreturn 1", "#!", "#!lua  \n", "goto x ::x:: return 1", "return ...",
+	"local function f(...) return f(...,1) end f()",
 	"return " + strings.Repeat("(", 5000) + "1" + strings.Repeat(")", 5000),
 	"return " + strings.Repeat("-", 1) + strings.Repeat(" -", 10000) + "1",
 	"return " + strings.Repeat("1+", 20000) + "1", "return " + strings.Repeat("'a'..", 20000) + "'b'",
@@ -61,7 +63,8 @@ var hostile = []string{
 	"local " + strings.Repeat("a,", 300) + "a = 1", "return f" + strings.Repeat("()", 10000),
 	strings.Repeat("if x then elseif ", 3000), strings.Repeat("local a=1 ", 300),
 	"local function a() " + strings.Repeat("local function b() ", 100) + strings.Repeat("end ", 101),
-	"return {" + strings.Repeat("1,", 100000) + "}", "x='" + strings.Repeat("a", 100000), "--[[", "return [==[", "\x00", "\xff\xfe",
+	"return {" + strings.Repeat("1,", 100000) + "}", "x='" + strings.Repeat("a", 100000), "--[[", "return [==[", "\x00",
+	"\xff\xfe",
 }
 
 // benign is a script whose result shows whether an interpreter is still intact.
@@ -73,7 +76,10 @@ func tryScript(t *testing.T, e *Engine, body string, tame bool) (got string) {
 	t.Helper()
 	for proto := uint8(2); proto <= 3; proto++ {
 		out := reply.Writer{Proto: proto}
-		req := Request{Body: []byte(body), Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte("1"), nil}, Caller: &fake{tame: tame}}
+		req := Request{
+			Body: []byte(body), Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte("1"), nil},
+			Caller: &fake{tame: tame},
+		}
 		if err := e.Run(&req, &out); err != nil {
 			t.Fatalf("%.300s: %v", body, err)
 		}
@@ -206,7 +212,8 @@ func TestSandbox(t *testing.T) {
 }
 
 func FuzzLibrary(f *testing.F) {
-	f.Add("local n=0 redis.register_function{function_name='f',flags={'no-writes'},callback=function(k) n=n+#k return n end}")
+	f.Add("local n=0 redis.register_function{function_name='f',flags={'no-writes'},callback=function(k) n=n+#k " +
+		"return n end}")
 	f.Add("local r=redis r.register_function('f',function() r.register_function('g',print) end)")
 	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
 	f.Fuzz(func(t *testing.T, code string) {

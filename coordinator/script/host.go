@@ -36,8 +36,12 @@ const maxAllocated = 64 << 20
 // scriptsOnly lists the globals that functions do not have. loadAPI lists the fields of "redis" that a library's
 // top-level code can use.
 var (
-	scriptsOnly = []string{"KEYS", "ARGV", "__redis__err__handler", "redis.breakpoint", "redis.debug", "redis.replicate_commands"}
-	loadAPI     = []string{"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM"}
+	scriptsOnly = []string{
+		"KEYS", "ARGV", "__redis__err__handler", "redis.breakpoint", "redis.debug", "redis.replicate_commands",
+	}
+	loadAPI = []string{
+		"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM",
+	}
 )
 
 // newHost sets up a new interpreter to run functions.

@@ -168,7 +168,8 @@ func numberLen(s string) int {
 		}
 	}
 	digit, exponent := isDigit, byte('e')
-	if strings.HasPrefix(lower, "0x") && len(lower) > 2 && (isHex(lower[2]) || lower[2] == '.' && len(lower) > 3 && isHex(lower[3])) {
+	if strings.HasPrefix(lower, "0x") && len(lower) > 2 &&
+		(isHex(lower[2]) || lower[2] == '.' && len(lower) > 3 && isHex(lower[3])) {
 		digit, exponent = isHex, 'p'
 		i += 2
 	}

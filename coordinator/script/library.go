@@ -70,7 +70,8 @@ const restoreSteps = 5 * loadSteps
 
 const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
 
-const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one " +
+	"character long"
 
 // ReadLibrary runs the code of a library to discover its functions, which may take half a second. The error is a
 // reply.Error.

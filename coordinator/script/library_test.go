@@ -38,7 +38,8 @@ func asFunction(t testing.TB, e *Engine, body string, req Request) string {
 // variables.
 func TestLibraryVariables(t *testing.T) {
 	e := New(Options{})
-	l, err := e.ReadLibrary(libraryOf("local kept = {}", "kept[#kept+1] = ARGV redis.pcall(ARGV[1]) return #kept..kept[1][1]"))
+	l, err := e.ReadLibrary(
+		libraryOf("local kept = {}", "kept[#kept+1] = ARGV redis.pcall(ARGV[1]) return #kept..kept[1][1]"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,15 +59,18 @@ func TestLibraryVariables(t *testing.T) {
 }
 
 // An argument that a function retains, in any way, must not alias the client's input buffer.
+//
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 func TestRetainedArgumentsAreCopied(t *testing.T) {
 	for locals, body := range map[string]string{
 		"local a":                "a = a or ARGV[1] return a",
 		"local a, b = false, 1":  "b, a = 2, a or ARGV return a[1]",
 		"local g":                "if not g then function g() return ARGV[1] end end return g()",
 		"local function g() end": "if not g() then g = function() return ARGV[1] end end return g()",
-		"local g = (function(a) return function(x) a = a or x return a end end)()":                                             "return g(ARGV[1])",
-		"local function make() for i = 1, 1 do return function(x) i = i == 1 and x or i return i end end end local g = make()": "return g(ARGV[1])",
-		"local g = (function(...) return function(x) arg = arg.n and x or arg return arg end end)()":                           "return g(ARGV[1])",
+		"local g = (function(a) return function(x) a = a or x return a end end)()": "return g(ARGV[1])",
+		"local function make() for i = 1, 1 do return function(x) i = i == 1 and x or i return i end end end local g " +
+			"= make()": "return g(ARGV[1])",
+		"local g = (function(...) return function(x) arg = arg.n and x or arg return arg end end)()": "return g(ARGV[1])",
 	} {
 		e := New(Options{})
 		l, err := e.ReadLibrary(libraryOf(locals, body))

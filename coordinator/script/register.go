@@ -76,7 +76,8 @@ func (r *registration) readPositional(name, callback lua.LValue) (reason string)
 func (r *registration) readNamed(arguments lua.LValue) (reason string) {
 	t, ok := arguments.(*lua.LTable)
 	if !ok {
-		return "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments)."
+		return "calling redis.register_function with a single argument is only applicable to Lua table (representing " +
+			"named arguments)."
 	}
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
 		key, ok := toText(k)

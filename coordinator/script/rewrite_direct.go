@@ -61,7 +61,8 @@ func (a *analysis) directName(e ast.Expr) string {
 			name = of.Value + "." + key.Value
 		}
 	}
-	if a.kind == anyChunk || a.kind == libraryChunk && slices.Contains(scriptsOnly, name) || !slices.Contains(directNames[:], name) {
+	if a.kind == anyChunk || a.kind == libraryChunk && slices.Contains(scriptsOnly, name) ||
+		!slices.Contains(directNames[:], name) {
 		return ""
 	}
 	return name

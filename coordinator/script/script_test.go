@@ -61,7 +61,8 @@ func TestResults(t *testing.T) {
 		{"return {1,2,nil,3}", "*2\r\n:1\r\n:2\r\n"},
 		{"return redis.call('set','a',1)", "+OK\r\n"},
 		{"local n=0 local function inc() n=n+1 end inc() pcall(error,'x') inc() return n", ":2\r\n"},
-		{"local f pcall(function() local x=1 f=function() x=x+1 return x end error('e') end) local a,b=7,8 return f()+f()", ":5\r\n"},
+		{"local f pcall(function() local x=1 f=function() x=x+1 return x end error('e') end) local a,b=7,8 return " +
+			"f()+f()", ":5\r\n"},
 		{"return '010'+1", ":11\r\n"},
 		{"return 0010", ":10\r\n"},
 		{"local s=0 for i='1','3' do s=s+i end return s", ":6\r\n"},
@@ -69,10 +70,12 @@ func TestResults(t *testing.T) {
 		{"local type=function(x) return type(x) end return type(1)", "$6\r\nnumber\r\n"},
 		{"local t={} t[1]=1 t[#t+1]=2 t.x=3 local n=0 for k,v in pairs(t) do n=n+v end return n", ":6\r\n"},
 		{"local a={b={}} local i=5 a.b[i*2]=7 return a.b[10]", ":7\r\n"},
-		{"local co=coroutine.wrap(function(a) local b=coroutine.yield(a+1) return b*2 end) return {co(1),co(10)}", "*2\r\n:2\r\n:20\r\n"},
+		{"local co=coroutine.wrap(function(a) local b=coroutine.yield(a+1) return b*2 end) return {co(1),co(10)}",
+			"*2\r\n:2\r\n:20\r\n"},
 		{"return select('#', pcall(error))", ":2\r\n"},
 		{"return {pcall(function() error({err='x'}) end)}", "*2\r\n$-1\r\n$1\r\nx\r\n"},
-		{"local r={} for w in string.gmatch('one two','%a+') do r[#r+1]=w end return r", "*2\r\n$3\r\none\r\n$3\r\ntwo\r\n"},
+		{"local r={} for w in string.gmatch('one two','%a+') do r[#r+1]=w end return r",
+			"*2\r\n$3\r\none\r\n$3\r\ntwo\r\n"},
 		{"local t={3,1,2} table.sort(t) return t", "*3\r\n:1\r\n:2\r\n:3\r\n"},
 		{"return cjson.encode({a={1,2,{}},b=cjson.null})", "$23\r\n{\"a\":[1,2,{}],\"b\":null}\r\n"},
 		{"return cjson.decode('{\"a\":[1,2.5,\"x\\\\u00e9\"]}').a[3]", "$3\r\nx\u00e9\r\n"},
@@ -175,17 +178,21 @@ func BenchmarkRun(b *testing.B) {
 		{"transfer", "redis.call('DECRBY',KEYS[1],1) return redis.call('INCRBY',KEYS[2],1)"},
 		{"set-incr", "redis.call('set',KEYS[1],ARGV[1]); redis.call('incr',KEYS[2]); return 1"},
 		{"loop1000", "local s=0 for i=1,1000 do s=s+i end return s"},
-		{"limiter", "local now,rate,cap=tonumber('1700000000'),tonumber('5'),100 local last=redis.call('hget',KEYS[1],'t') " +
-			"local left=math.min(cap,last+(now-last)*rate/1000)-1 local t={} t.left=left t.slot=now%60 " +
-			"if left>=0 and t.slot then redis.call('hset',KEYS[1],'t',now) end return {left,math.floor(left/rate)}"},
+		{"limiter",
+			"local now,rate,cap=tonumber('1700000000'),tonumber('5'),100 local last=redis.call('hget',KEYS[1],'t') " +
+				"local left=math.min(cap,last+(now-last)*rate/1000)-1 local t={} t.left=left t.slot=now%60 " +
+				"if left>=0 and t.slot then redis.call('hset',KEYS[1],'t',now) end return " +
+				"{left,math.floor(left/rate)}"},
 		{"hash100", "local h=7 for i=1,100 do h=(h*31+i)%1000003 end return h"},
 		{"concat100", "local s='' for i=1,100 do s=s..i end return #s"},
-		{"format100", "local t={} for i=1,100 do t[#t+1]=string.format('%d:%s',i,'abc') end return table.concat(t,',')"},
+		{"format100",
+			"local t={} for i=1,100 do t[#t+1]=string.format('%d:%s',i,'abc') end return table.concat(t,',')"},
 		{"table1000", "local t={} for i=1,1000 do t[i]=i end return #t"},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			e := New(Options{})
-			req := Request{Body: []byte(c.body), Keys: [][]byte{[]byte("key:1"), []byte("key:2")}, Args: [][]byte{[]byte("value")}, Caller: noop{}}
+			req := Request{Body: []byte(c.body), Keys: [][]byte{[]byte("key:1"), []byte("key:2")},
+				Args: [][]byte{[]byte("value")}, Caller: noop{}}
 			var out reply.Writer
 			b.ReportAllocs()
 			for b.Loop() {

@@ -56,7 +56,9 @@ func (f failures) blocked(limit int, now time.Time) bool {
 // Check calls verify, which reports whether the password is correct, and records a failure if it is not. If blocked is
 // true, the caller must not reveal the result of verify. The limit is checked again after verify, because concurrent
 // attempts from the same address may have reached it in the meantime.
-func (a *LoginLimiter) Check(remote, name, password string, limit int, now time.Time, verify func() bool) (blocked bool) {
+func (a *LoginLimiter) Check(
+	remote, name, password string, limit int, now time.Time, verify func() bool,
+) (blocked bool) {
 	switch {
 	case a.Blocked(remote, limit, now):
 		return true

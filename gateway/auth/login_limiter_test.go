@@ -12,7 +12,10 @@ func TestLoginLimiterBlocksByAddress(t *testing.T) {
 	for _, remote := range []string{"10.0.0.1:1", "[::ffff:10.0.0.1]:2", "[2001:db8::1]:1", "[2001:db8::2]:1"} {
 		a.RecordFailure(remote, "u", remote, 2, now)
 	}
-	for remote, want := range map[string]bool{"10.0.0.1:3": true, "10.0.0.2:1": false, "[2001:db8::3]:1": true, "[2001:db8:1::1]:1": false, "/socket:0": false} {
+	for remote, want := range map[string]bool{
+		"10.0.0.1:3": true, "10.0.0.2:1": false, "[2001:db8::3]:1": true, "[2001:db8:1::1]:1": false,
+		"/socket:0": false,
+	} {
 		if a.Blocked(remote, 2, now) != want || a.Blocked(remote, 2, now.Add(failureWindow)) {
 			t.Errorf("%s: want blocked = %v, and unblocked after a minute", remote, want)
 		}

@@ -12,7 +12,8 @@ import (
 func ClientTLSConfig(setting func(name string) string) (*tls.Config, error) {
 	o := TLSOptions{
 		CertFile: setting("tls-client-cert-file"), KeyFile: setting("tls-client-key-file"),
-		CACertFile: setting("tls-ca-cert-file"), CACertDir: setting("tls-ca-cert-dir"), Protocols: setting("tls-protocols"),
+		CACertFile: setting("tls-ca-cert-file"), CACertDir: setting("tls-ca-cert-dir"),
+		Protocols: setting("tls-protocols"),
 	}
 	if o.CertFile == "" {
 		o.CertFile, o.KeyFile = setting("tls-cert-file"), setting("tls-key-file")

@@ -35,7 +35,9 @@ func (o *TLSOptions) Load() (*tls.Config, error) {
 		SessionTicketsDisabled:      !o.SessionCaching || o.SessionCacheTimeout == 0,
 		DynamicRecordSizingDisabled: true, // small records would cost one system call each
 	}
-	for _, apply := range []func(*tls.Config) error{o.loadCertificate, o.loadClientCAs, o.applyVersions, o.applyCiphers} {
+	for _, apply := range []func(*tls.Config) error{
+		o.loadCertificate, o.loadClientCAs, o.applyVersions, o.applyCiphers,
+	} {
 		if err := apply(c); err != nil {
 			return nil, err
 		}
@@ -45,7 +47,8 @@ func (o *TLSOptions) Load() (*tls.Config, error) {
 
 func readFile(setting, name string) ([]byte, error) {
 	if name == "" {
-		return nil, &TLSError{setting, "this file is required for TLS; run `troupe cert` to generate the required files"}
+		return nil,
+			&TLSError{setting, "this file is required for TLS; run `troupe cert` to generate the required files"}
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -66,7 +69,8 @@ func (o *TLSOptions) loadCertificate(c *tls.Config) error {
 	pair, err := tls.X509KeyPair(cert, key)
 	switch {
 	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-		return &TLSError{"tls-key-file", "passphrase-protected keys are not supported; remove the passphrase with `openssl pkey -in " + o.KeyFile + "`"}
+		return &TLSError{"tls-key-file", "passphrase-protected keys are not supported; remove the passphrase with " +
+			"`openssl pkey -in " + o.KeyFile + "`"}
 	case err != nil:
 		return &TLSError{"tls-cert-file", fmt.Sprintf("cannot load %s with key %s: %v", o.CertFile, o.KeyFile, err)}
 	}
@@ -85,7 +89,8 @@ func (o *TLSOptions) caFiles() []string {
 }
 
 func (o *TLSOptions) loadClientCAs(c *tls.Config) error {
-	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
+	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert,
+		"optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
 	c.ClientCAs = x509.NewCertPool() // the system's CAs are never trusted for client certificates
 	inFile, inDir := false, false
 	for i, name := range o.caFiles() {
@@ -100,7 +105,9 @@ func (o *TLSOptions) loadClientCAs(c *tls.Config) error {
 	case o.CACertDir != "" && !inDir:
 		return &TLSError{"tls-ca-cert-dir", o.CACertDir + " is unreadable or contains no certificate"}
 	case c.ClientAuth != tls.NoClientCert && !inFile && !inDir:
-		return &TLSError{"tls-ca-cert-file", "specify the CA that signs client certificates, or set tls-auth-clients to no"}
+		return &TLSError{
+			"tls-ca-cert-file", "specify the CA that signs client certificates, or set tls-auth-clients to no",
+		}
 	}
 	return nil
 }
@@ -133,7 +140,8 @@ var cipherSuites = map[string]uint16{
 // These are the OpenSSL cipher groups that include all of cipherSuites, and those that include none of them.
 var (
 	fullCipherGroups  = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
-	emptyCipherGroups = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 SHA1 RC4 DES 3DES @STRENGTH")
+	emptyCipherGroups = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 " +
+		"SHA1 RC4 DES 3DES @STRENGTH")
 )
 
 // applyCiphers parses the OpenSSL cipher lists. It rejects syntax that it does not understand, because that syntax
@@ -141,7 +149,10 @@ var (
 func (o *TLSOptions) applyCiphers(c *tls.Config) error {
 	for _, name := range []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"} {
 		if o.Ciphersuites != "" && !strings.Contains(o.Ciphersuites, name) {
-			return &TLSError{"tls-ciphersuites", "TLS 1.3 cipher suites such as " + name + " cannot be disabled; remove this setting"}
+			return &TLSError{
+				"tls-ciphersuites",
+				"TLS 1.3 cipher suites such as " + name + " cannot be disabled; remove this setting",
+			}
 		}
 	}
 	allowed, forbidden := map[string]bool{}, map[string]bool{}
@@ -156,7 +167,8 @@ func (o *TLSOptions) applyCiphers(c *tls.Config) error {
 		case strings.Contains(name, "-") || slices.Contains(emptyCipherGroups, name):
 			into[name] = true
 		default:
-			return &TLSError{"tls-ciphers", word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}
+			return &TLSError{"tls-ciphers",
+				word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}
 		}
 	}
 	for name, id := range cipherSuites {

@@ -45,7 +45,8 @@ func (s *TLSSource) Config() *tls.Config {
 	defer s.mu.Unlock()
 	o := *s.options.Load()
 	stamps := o.fileStamps()
-	if o == s.loadedOptions && stamps == s.stamps && (s.config.SessionTicketsDisabled || time.Since(s.loadedAt) < o.SessionCacheTimeout) {
+	if o == s.loadedOptions && stamps == s.stamps &&
+		(s.config.SessionTicketsDisabled || time.Since(s.loadedAt) < o.SessionCacheTimeout) {
 		return s.config
 	}
 	s.loadedOptions, s.stamps, s.loadedAt = o, stamps, time.Now()

@@ -55,7 +55,8 @@ func TestReadAndFormat(t *testing.T) {
 		">2\r\n+a\r\n+b\r\n":              ">2 [+a +b]",
 		"|1\r\n+ttl\r\n:1\r\n$1\r\nv\r\n": `|1 [+ttl :1 "v"]`,
 		"*1\r\n*1\r\n*0\r\n":              "*1\n  *1\n    *0",
-		"$400\r\n" + strings.Repeat("x", 400) + "\r\n": `"xxxxxxxxxxxxxxxxxxxxxxxx"… (400 bytes, sha1 ad8eb8432087114c)`,
+		"$400\r\n" + strings.Repeat("x", 400) +
+			"\r\n": `"xxxxxxxxxxxxxxxxxxxxxxxx"… (400 bytes, sha1 ad8eb8432087114c)`,
 	} {
 		v, err := serve(t, input).Read(time.Second)
 		if err != nil {
@@ -85,7 +86,8 @@ func TestReadRejectsMalformedReplies(t *testing.T) {
 }
 
 func TestCommandEncoding(t *testing.T) {
-	if got, want := string(Command([]byte("GET"), nil, []byte("a\r\n"))), "*3\r\n$3\r\nGET\r\n$0\r\n\r\n$3\r\na\r\n\r\n"; got != want {
+	if got, want := string(Command([]byte("GET"), nil, []byte("a\r\n"))),
+		"*3\r\n$3\r\nGET\r\n$0\r\n\r\n$3\r\na\r\n\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -14,10 +14,13 @@ import (
 func TestDBSizeMatchesKeys(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	for _, line := range []string{
-		"MSET a 1 b 2 c 3 d 4", "SET a 5", "DEL a", "RENAME b e", "COPY c f", "COPY c g DB 3", "MOVE d 3", "RPUSH l x y",
+		"MSET a 1 b 2 c 3 d 4", "SET a 5", "DEL a", "RENAME b e", "COPY c f", "COPY c g DB 3", "MOVE d 3",
+		"RPUSH l x y",
 		"LPOP l 2", "SADD s 1", "SPOP s", "EXPIRE c 0", "EVAL redis.call('set',KEYS[1],1) 1 h",
-		"EVAL redis.call('set',ARGV[1],1) 0 undeclared", "SWAPDB 0 3", "FLUSHDB", "SET a 1", "SWAPDB 0 3", "GETDEL e", "SELECT 3",
-		"MSET a 1 b 2", "SELECT 0", "SUNIONSTORE a nothing", "ZADD z 1 m", "ZREMRANGEBYRANK z 0 -1", "FLUSHALL", "SET x 1",
+		"EVAL redis.call('set',ARGV[1],1) 0 undeclared", "SWAPDB 0 3", "FLUSHDB", "SET a 1", "SWAPDB 0 3", "GETDEL e",
+		"SELECT 3",
+		"MSET a 1 b 2", "SELECT 0", "SUNIONSTORE a nothing", "ZADD z 1 m", "ZREMRANGEBYRANK z 0 -1", "FLUSHALL",
+		"SET x 1",
 	} {
 		c.Send(line)
 		c.Read()
@@ -48,7 +51,8 @@ func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
 			for range 400 {
 				for _, line := range []string{
 					"MSET a%[1]d 1 b%[1]d 1", "DEL a%[1]d b%[1]d",
-					"EVAL redis.call('set',KEYS[1],1)redis.call('set',ARGV[1],1) 1 c%[1]d d%[1]d", "UNLINK c%[1]d d%[1]d",
+					"EVAL redis.call('set',KEYS[1],1)redis.call('set',ARGV[1],1) 1 c%[1]d d%[1]d",
+					"UNLINK c%[1]d d%[1]d",
 				} {
 					c.Send(fmt.Sprintf(line, w))
 					c.Read()

@@ -19,7 +19,8 @@ var (
 	nextMsetSpec = command.Spec{
 		Name: "nextmset", Number: command.MaxNumber - 2, Group: command.GroupString, Arity: -3, Flags: command.Write,
 		Keys: []command.KeySpec{
-			{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
+			{Access: command.OW | command.Update, Begin: command.Begin{Index: 1},
+				Find: command.Find{Last: -1, Step: 2}},
 		},
 		Route: command.RouteSaga,
 	}
@@ -28,7 +29,8 @@ var (
 		Route: command.RouteBroadcast,
 	}
 	nextNodesSpec = command.Spec{
-		Name: "nextnodes", Number: command.MaxNumber - 4, Group: command.GroupServer, Arity: 1, Route: command.RouteLocal,
+		Name: "nextnodes", Number: command.MaxNumber - 4, Group: command.GroupServer, Arity: 1,
+		Route: command.RouteLocal,
 	}
 )
 

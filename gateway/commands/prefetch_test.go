@@ -29,7 +29,8 @@ func stream(c *servertest.Client, pieces []string) string {
 	c.T.Helper()
 	const mark = "$8\r\nthat_all\r\n"
 	go func() { // write concurrently, because the node may stop reading until its output is consumed
-		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"), encodeCommand("ECHO that_all")) {
+		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"),
+			encodeCommand("ECHO that_all")) {
 			if _, err := io.WriteString(c.Conn, p); err != nil {
 				return // the reader reports the failure
 			}
@@ -53,15 +54,19 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 	plain := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
 	fetched := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
 	lines := []string{
-		"SET KEY " + strings.Repeat("v", 100), "GET KEY", "GET KEY", "APPEND KEY x", "DEL KEY", "INCR KEY", "LPUSH l:KEY a b",
-		"LRANGE l:KEY 0 -1", "GETRANGE KEY 0", "GET", "NOSUCH KEY", "MGET KEY k1 k2", "MSET KEY 1 k3 2", "MULTI", "EXEC", "DISCARD",
-		"WATCH KEY", "SELECT 1", "SELECT 0", "PING", "CLIENT REPLY SKIP", "CLIENT REPLY ON", "OBJECT ENCODING KEY", "ECHO KEY",
+		"SET KEY " + strings.Repeat("v", 100), "GET KEY", "GET KEY", "APPEND KEY x", "DEL KEY", "INCR KEY",
+		"LPUSH l:KEY a b",
+		"LRANGE l:KEY 0 -1", "GETRANGE KEY 0", "GET", "NOSUCH KEY", "MGET KEY k1 k2", "MSET KEY 1 k3 2", "MULTI",
+		"EXEC", "DISCARD",
+		"WATCH KEY", "SELECT 1", "SELECT 0", "PING", "CLIENT REPLY SKIP", "CLIENT REPLY ON", "OBJECT ENCODING KEY",
+		"ECHO KEY",
 		"EVAL return{redis.call('incr',KEYS[1])} 1 n:KEY", "HELLO 3", "HELLO 2", "RESET",
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		var keySlot strings.Builder
 		for range rapid.IntRange(1, 60).Draw(t, "commands") {
-			line := strings.ReplaceAll(rapid.SampledFrom(lines).Draw(t, "line"), "KEY", fmt.Sprint("k", rapid.IntRange(0, 9).Draw(t, "key")))
+			line := strings.ReplaceAll(rapid.SampledFrom(lines).Draw(t, "line"), "KEY",
+				fmt.Sprint("k", rapid.IntRange(0, 9).Draw(t, "key")))
 			if rapid.IntRange(0, 9).Draw(t, "form") == 0 && !strings.Contains(line, "'") {
 				keySlot.WriteString(line + "\r\n") // inline command format
 			} else {
@@ -86,7 +91,8 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // exceeds the limit for unauthenticated clients
-	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) + encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
+	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) +
+		encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
 		encodeCommand("GET a") + encodeCommand("SET a "+long)
 	if _, err := io.WriteString(c.Conn, keySlot); err != nil {
 		t.Fatal(err)
@@ -94,7 +100,8 @@ func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	c.Conn.SetReadDeadline(time.Now().Add(servertest.Timeout))
 	got, err := io.ReadAll(c.Reader)
 	const refused = "-NOAUTH Authentication required.\r\n"
-	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused + "-ERR Protocol error: unauthenticated bulk length\r\n"
+	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused +
+		"-ERR Protocol error: unauthenticated bulk length\r\n"
 	if string(got) != want {
 		t.Errorf("got %q, want %q (error: %v)", got, want, err)
 	}

@@ -15,7 +15,8 @@ func AnnouncedAddress(c session.Config) topology.Announced {
 		return uint16(n)
 	}
 	return topology.Announced{
-		IP: cmp.Or(c.Value("cluster-announce-ip"), c.Value("replica-announce-ip")), Hostname: c.Value("cluster-announce-hostname"),
+		IP:         cmp.Or(c.Value("cluster-announce-ip"), c.Value("replica-announce-ip")),
+		Hostname:   c.Value("cluster-announce-hostname"),
 		ClientPort: port("replica-announce-port"), ClusterModePort: port("cluster-announce-port"),
 		TLSPort: cmp.Or(port("cluster-announce-tls-port"), port("tls-port")),
 	}

@@ -27,7 +27,8 @@ type Description struct {
 func All() (all []Description) {
 	for i := range parameters {
 		if p := &parameters[i]; !p.internal {
-			all = append(all, Description{p.name, p.alias, p.noEffectReason, p.noEffectReason != "" && p.fixedReason != ""})
+			all = append(all,
+				Description{p.name, p.alias, p.noEffectReason, p.noEffectReason != "" && p.fixedReason != ""})
 		}
 	}
 	return all
@@ -65,7 +66,8 @@ func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Chan
 	defer s.mu.Unlock()
 	for i := range parameters {
 		if p := &parameters[i]; !p.internal && s.values[p] != previous[p] {
-			changes = append(changes, conf.Change{Name: p.name, Alias: p.alias, Lines: directiveLines(p.kind, s.values[p].text)})
+			changes = append(changes,
+				conf.Change{Name: p.name, Alias: p.alias, Lines: directiveLines(p.kind, s.values[p].text)})
 		}
 	}
 	return changes, s.values

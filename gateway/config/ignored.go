@@ -85,7 +85,8 @@ var ignoredParameters = slices.Concat(
 		{name: "replica-ignore-disk-write-errors", kind: boolean{}, defaultValue: "no"},
 		{name: "replica-announced", kind: boolean{}, defaultValue: "yes"},
 		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
-		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"}, defaultValue: "ignore"},
+		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"},
+			defaultValue: "ignore"},
 	}),
 	unsupported("Troupe has no cluster bus: see gossip-port, actor-port and peer-port", []parameter{
 		{name: "cluster-port", kind: anyPort, defaultValue: "0", immutable: true},
@@ -98,7 +99,8 @@ var ignoredParameters = slices.Concat(
 	unsupported("a replica is always promoted about three seconds after its primary fails", []parameter{
 		{name: "cluster-node-timeout", kind: anyLong, defaultValue: "15000"},
 		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no"},
-		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt, defaultValue: "10"},
+		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt,
+			defaultValue: "10"},
 		{name: "cluster-migration-barrier", kind: anyInt, defaultValue: "1"},
 		{name: "cluster-allow-replica-migration", kind: boolean{}, defaultValue: "yes"},
 	}),

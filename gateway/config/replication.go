@@ -23,9 +23,11 @@ func (s *Store) replication() session.Replication {
 		return time.Duration(min(s.number(name), math.MaxInt32)) * time.Second
 	}
 	return session.Replication{
-		MinReplicas: s.minReplicas(), Upstream: s.upstream(), MasterUser: s.text("masteruser"), MasterAuth: s.text("masterauth"),
-		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"), BacklogTTL: seconds("repl-backlog-ttl"),
-		ReadOnly: s.enabled("replica-read-only"), ServeStale: s.enabled("replica-serve-stale-data"),
+		MinReplicas: s.minReplicas(), Upstream: s.upstream(), MasterUser: s.text("masteruser"),
+		MasterAuth: s.text("masterauth"),
+		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"),
+		BacklogTTL: seconds("repl-backlog-ttl"),
+		ReadOnly:   s.enabled("replica-read-only"), ServeStale: s.enabled("replica-serve-stale-data"),
 	}
 }
 

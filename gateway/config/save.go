@@ -56,7 +56,8 @@ func (s *Store) persistence() *Persistence {
 		Points: points, StopWrites: s.enabled("stop-writes-on-bgsave-error"),
 		Lineage: s.text(SnapshotLineage), Last: parseSaveRecord(s.text(LastSave)),
 		Log: LogSettings{
-			Sync: s.text("appendfsync"), GrowthPercent: s.number("auto-aof-rewrite-percentage"), MinBytes: s.number("auto-aof-rewrite-min-size"),
+			Sync: s.text("appendfsync"), GrowthPercent: s.number("auto-aof-rewrite-percentage"),
+			MinBytes: s.number("auto-aof-rewrite-min-size"),
 		},
 	}
 }

@@ -95,20 +95,26 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		{[]string{"maxmemory", "9999999999gb"}, failed("maxmemory", "argument must be a memory value")},
 		{[]string{"maxmemory", ""}, failed("maxmemory", "argument must be a memory value")},
 		{[]string{"protected-mode", "maybe"}, failed("protected-mode", "argument must be 'yes' or 'no'")},
-		{[]string{"loglevel", "x"}, failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning")},
-		{[]string{"notify-keyspace-events", "KQ"}, failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")},
+		{[]string{"loglevel", "x"},
+			failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning")},
+		{[]string{"notify-keyspace-events", "KQ"},
+			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")},
 		{[]string{"appendonly", "yes"}, failed("appendonly", "restart the node with --appendonly yes or no")},
 		{[]string{"save", "900"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "0 1"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "1 -1"}, failed("save", "Invalid save parameters")},
 		{[]string{"dir", "/tmp"}, failed("dir", "can't set protected config")},
-		{[]string{"slowlog-log-slower-than", "-2"}, failed("slowlog-log-slower-than", "argument must be between -1 and 9223372036854775807 inclusive")},
+		{[]string{"slowlog-log-slower-than", "-2"},
+			failed("slowlog-log-slower-than", "argument must be between -1 and 9223372036854775807 inclusive")},
 		{[]string{"maxclients", "4000000"}, failed("maxclients",
 			"The operating system is not able to handle the specified number of clients, try with 3000000")},
 		{[]string{"port", "1"}, failed("port", "Unable to listen on this port: "+reasonFixedAddress)},
-		{[]string{"maxmemory", "1gb", "maxmemory-policy", "all"}, failed("maxmemory-policy", "argument(s) must be one of the following: "+
-			"volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction")},
-		{[]string{"maxmemory-eviction-tenacity", "101"}, failed("maxmemory-eviction-tenacity", "argument must be between 0 and 100 inclusive")},
+		{[]string{"maxmemory", "1gb", "maxmemory-policy", "all"},
+			failed("maxmemory-policy", "argument(s) must be one of the following: "+
+				"volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, "+
+				"noeviction")},
+		{[]string{"maxmemory-eviction-tenacity", "101"},
+			failed("maxmemory-eviction-tenacity", "argument must be between 0 and 100 inclusive")},
 	} {
 		s, _ := newStore(t, nil)
 		before := get(s, "*")
@@ -136,11 +142,14 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 
 // readOnDemand lists the parameters that are not part of a Snapshot, because they are read where they are needed: by
 // the catalog, the console, INFO, and connections to other servers.
-var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
+var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
+	"alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
 	"rdbcompression":     true,
-	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
-	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true, "tls-replication": true}
+	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true,
+	"sentinel-master-name":              true,
+	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true,
+	"tls-replication": true}
 
 // Every parameter that can be changed either has an effect or documents why it has none.
 func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
@@ -195,7 +204,8 @@ func TestGet(t *testing.T) {
 	for _, c := range []struct{ patterns, want string }{
 		{"TIMEOUT", "TIMEOUT=0"},
 		{"timeout timeout", "timeout=0"},
-		{"hash-max-*", "hash-max-listpack-entries=512 hash-max-listpack-value=64 hash-max-ziplist-entries=512 hash-max-ziplist-value=64"},
+		{"hash-max-*", "hash-max-listpack-entries=512 hash-max-listpack-value=64 hash-max-ziplist-entries=512 " +
+			"hash-max-ziplist-value=64"},
 		{"tim* timeout", "timeout=0"},
 		{"lua-time-limit", "lua-time-limit=5000"},
 		{"nothing", ""},
@@ -213,13 +223,15 @@ func TestAliasSetsSameParameter(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h.last.Engine.HashMaxEntries != 3 || s.Value("hash-max-listpack-entries") != "3" {
-		t.Errorf("HashMaxEntries = %d and CONFIG GET returns %s, want 3", h.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
+		t.Errorf("HashMaxEntries = %d and CONFIG GET returns %s, want 3",
+			h.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
 	}
 }
 
 func TestMemoryValues(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0": 0, "1": 1, "1b": 1, "1k": 1000, "1KB": 1024, "2m": 2000000, "2mb": 2 << 20, "3G": 3000000000, "3gb": 3 << 30,
+		"0": 0, "1": 1, "1b": 1, "1k": 1000, "1KB": 1024, "2m": 2000000, "2mb": 2 << 20, "3G": 3000000000,
+		"3gb": 3 << 30,
 	} {
 		if n, ok := ParseMemory(text); !ok || n != want {
 			t.Errorf("%s: %d %v, want %d", text, n, ok, want)
@@ -256,7 +268,8 @@ func TestOutputLimitsChangeTheirClassOnly(t *testing.T) {
 	if got := s.Value("client-output-buffer-limit"); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if got := h.last.Limits.Output[session.ClassPubSub]; got != (session.OutputLimit{Hard: 1 << 20, Soft: 1000, SoftSeconds: 5}) {
+	if got := h.last.Limits.Output[session.ClassPubSub]; got !=
+		(session.OutputLimit{Hard: 1 << 20, Soft: 1000, SoftSeconds: 5}) {
 		t.Errorf("pubsub: %+v", got)
 	}
 }
@@ -285,8 +298,10 @@ func TestDefaultsMatchEngineDefaults(t *testing.T) {
 func TestScopes(t *testing.T) {
 	s, _ := newStore(t, nil)
 	for want, names := range map[scope]string{
-		scopeNode:    "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly cluster-announce-port",
-		scopeCluster: "requirepass protected-mode maxmemory save appendfsync replication-factor notify-keyspace-events sentinel-master-name",
+		scopeNode: "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly " +
+			"cluster-announce-port",
+		scopeCluster: "requirepass protected-mode maxmemory save appendfsync replication-factor " +
+			"notify-keyspace-events sentinel-master-name",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			if s.params[name].scope != want {
@@ -310,7 +325,8 @@ func TestSplit(t *testing.T) {
 		}
 		return out
 	}
-	wide, own, err := s.Split(toArgs("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb", "client-output-buffer-limit", "replica 0 0 0"))
+	wide, own, err := s.Split(toArgs("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb",
+		"client-output-buffer-limit", "replica 0 0 0"))
 	if err != "" || fmt.Sprintf("%s", own) != "[LOGLEVEL debug]" || !slices.Equal(wide, []string{
 		"hash-max-listpack-entries", "7", "maxmemory", "1048576",
 		"client-output-buffer-limit", "normal 0 0 0 slave 0 0 0 pubsub 33554432 8388608 60",
@@ -330,14 +346,16 @@ func TestSplit(t *testing.T) {
 func TestAdopt(t *testing.T) {
 	s, h := newStore(t, map[string]string{"maxclients": "5"})
 	applied := h.times
-	all := []string{"maxclients", "7", "timeout", "3", "nothing", "1", "loglevel", "debug", "hz", "99", "databases", "4", "maxmemory", "x"}
+	all := []string{"maxclients", "7", "timeout", "3", "nothing", "1", "loglevel", "debug", "hz", "99", "databases",
+		"4", "maxmemory", "x"}
 	err := s.Adopt(all)
 	for _, name := range []string{"nothing", "loglevel", "hz", "databases", "maxmemory"} {
 		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("the error does not mention %s: %v", name, err)
 		}
 	}
-	if got := get(s, "maxclients", "timeout", "loglevel", "hz", "databases", "maxmemory"); got != "maxclients=7 timeout=3 loglevel=notice hz=10 databases=16 maxmemory=0" {
+	if got := get(s, "maxclients", "timeout", "loglevel", "hz", "databases", "maxmemory"); got != "maxclients=7 "+
+		"timeout=3 loglevel=notice hz=10 databases=16 maxmemory=0" {
 		t.Error(got)
 	}
 	if h.times != applied+1 || h.last.Limits.MaxClients != 7 || h.last.Limits.IdleSeconds != 3 {
@@ -347,7 +365,8 @@ func TestAdopt(t *testing.T) {
 	if h.times != applied+1 {
 		t.Error("unchanged settings were applied again")
 	}
-	if err := s.Adopt([]string{"maxmemory", "1", "maxmemory-policy", "allkeys-lru"}); err != nil || h.last.Limits.MaxMemory != 1 {
+	if err := s.Adopt([]string{"maxmemory", "1", "maxmemory-policy", "allkeys-lru"}); err != nil ||
+		h.last.Limits.MaxMemory != 1 {
 		t.Errorf("%v, %+v", err, h.last.Limits)
 	}
 }
@@ -355,7 +374,8 @@ func TestAdopt(t *testing.T) {
 // A node that cannot support the cluster's maxclients adopts the setting anyway, and applies it up to its own capacity.
 func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
 	s, h := newStore(t, nil)
-	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != clientCapacity || s.Value("maxclients") != "4000000" {
+	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != clientCapacity ||
+		s.Value("maxclients") != "4000000" {
 		t.Errorf("error: %v, MaxClients = %d", err, h.last.Limits.MaxClients)
 	}
 }

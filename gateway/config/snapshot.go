@@ -34,7 +34,8 @@ func (s *Store) snapshot() *Snapshot {
 func (s *Store) limits() *session.Limits {
 	return &session.Limits{
 		Access: session.Access{
-			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"), MaxFailures: int(s.number("auth-max-failures")),
+			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"),
+			MaxFailures: int(s.number("auth-max-failures")),
 		},
 		MaxClients:    int(s.node.ClientCapacity(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),

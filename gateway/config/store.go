@@ -54,7 +54,9 @@ func New(start map[string]string, m Node) (*Store, error) {
 		s.values[p] = v
 	}
 	s.file.values = s.values
-	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool { return s.params[name].internal || s.params[name].hidden })
+	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool {
+		return s.params[name].internal || s.params[name].hidden
+	})
 	m.Apply(s.snapshot())
 	return s, nil
 }
@@ -72,7 +74,9 @@ func Describe() map[string]Metadata {
 	all := map[string]Metadata{}
 	for i := range parameters {
 		if p := &parameters[i]; !p.internal {
-			all[p.name] = Metadata{p.defaultValue, p.scope == scopeNode, p.immutable || p.fixedReason != "", p.noEffectReason}
+			all[p.name] = Metadata{
+				p.defaultValue, p.scope == scopeNode, p.immutable || p.fixedReason != "", p.noEffectReason,
+			}
 		}
 	}
 	return all
@@ -151,7 +155,8 @@ func (s *Store) apply(values map[*parameter]value) {
 	snapshot := s.snapshot()
 	for i := range parameters {
 		if p := &parameters[i]; p.noEffectReason != "" && values[p] != previous[p] {
-			snapshot.Ineffective = append(snapshot.Ineffective, Description{Name: p.name, NoEffectReason: p.noEffectReason})
+			snapshot.Ineffective = append(snapshot.Ineffective,
+				Description{Name: p.name, NoEffectReason: p.noEffectReason})
 		}
 	}
 	s.node.Apply(snapshot)
@@ -204,7 +209,8 @@ func (s *Store) adopt(pairs []string) error {
 		values[p] = v
 	}
 	if n := values[s.params["maxclients"]].n; s.node.ClientCapacity(n) < n {
-		errs = append(errs, fmt.Errorf("maxclients: this node is limited to %d clients by `ulimit -n`", s.node.ClientCapacity(n)))
+		errs = append(errs,
+			fmt.Errorf("maxclients: this node is limited to %d clients by `ulimit -n`", s.node.ClientCapacity(n)))
 	}
 	if !maps.Equal(values, s.values) {
 		s.apply(values)
@@ -253,13 +259,15 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 		p := s.params[strings.ToLower(name)]
 		switch {
 		case p == nil || p.internal:
-			return nil, reply.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + oneLine(name) + "'")
+			return nil,
+				reply.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + oneLine(name) + "'")
 		case p.immutable:
 			return nil, errConfigSet(name, "can't set immutable config")
 		case slices.Contains(found, p):
 			return nil, errConfigSet(name, "duplicate parameter")
 		case len(pairs[i+1]) > catalog.MaxSettingValue:
-			return nil, errConfigSet(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
+			return nil,
+				errConfigSet(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
 		}
 		found = append(found, p)
 	}
@@ -271,7 +279,8 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
 	clients := s.params["maxclients"]
 	if n := values[clients].n; values[clients] != s.values[clients] && s.node.ClientCapacity(n) < n {
-		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", s.node.ClientCapacity(n))
+		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of "+
+			"clients, try with %d", s.node.ClientCapacity(n))
 	}
 	return "", ""
 }

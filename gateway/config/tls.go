@@ -15,7 +15,8 @@ const reasonNoPassphrase = "passphrase-protected keys are not supported"
 // certificate files.
 var tlsParameters = []parameter{
 	{name: "tls-port", scope: scopeNode, kind: integer{max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
-	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no", fixedReason: "ports cannot change while the node is running"},
+	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no",
+		fixedReason: "ports cannot change while the node is running"},
 	{name: "tls-cert-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-key-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-ca-cert-file", scope: scopeNode, kind: plainText{}},
@@ -30,9 +31,12 @@ var tlsParameters = []parameter{
 	{name: "tls-ciphersuites", scope: scopeNode, kind: plainText{}},
 	{name: "tls-session-caching", scope: scopeNode, kind: boolean{}, defaultValue: "yes"},
 	{name: "tls-session-cache-timeout", scope: scopeNode, kind: anyInt, defaultValue: "300"},
-	{name: "tls-session-cache-size", scope: scopeNode, kind: anyInt, defaultValue: "20480", noEffectReason: "sessions are stored by clients, as tickets"},
-	{name: "tls-prefer-server-ciphers", scope: scopeNode, kind: boolean{}, defaultValue: "no", noEffectReason: "the node always chooses the cipher that is fastest for both sides"},
-	{name: "tls-dh-params-file", scope: scopeNode, kind: plainText{}, noEffectReason: "only elliptic-curve key exchange is supported"},
+	{name: "tls-session-cache-size", scope: scopeNode, kind: anyInt, defaultValue: "20480",
+		noEffectReason: "sessions are stored by clients, as tickets"},
+	{name: "tls-prefer-server-ciphers", scope: scopeNode, kind: boolean{}, defaultValue: "no",
+		noEffectReason: "the node always chooses the cipher that is fastest for both sides"},
+	{name: "tls-dh-params-file", scope: scopeNode, kind: plainText{},
+		noEffectReason: "only elliptic-curve key exchange is supported"},
 	{name: "tls-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 	{name: "tls-client-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 }
@@ -40,16 +44,20 @@ var tlsParameters = []parameter{
 func (s *Store) tlsOptions(values map[*parameter]value) auth.TLSOptions {
 	get := func(name string) value { return values[s.params["tls-"+name]] }
 	return auth.TLSOptions{
-		CertFile: get("cert-file").text, KeyFile: get("key-file").text, CACertFile: get("ca-cert-file").text, CACertDir: get("ca-cert-dir").text,
-		AuthClients: get("auth-clients").text, Protocols: get("protocols").text, Ciphers: get("ciphers").text, Ciphersuites: get("ciphersuites").text,
-		SessionCaching: get("session-caching").n != 0, SessionCacheTimeout: time.Duration(get("session-cache-timeout").n) * time.Second,
+		CertFile: get("cert-file").text, KeyFile: get("key-file").text, CACertFile: get("ca-cert-file").text,
+		CACertDir:   get("ca-cert-dir").text,
+		AuthClients: get("auth-clients").text, Protocols: get("protocols").text, Ciphers: get("ciphers").text,
+		Ciphersuites:        get("ciphersuites").text,
+		SessionCaching:      get("session-caching").n != 0,
+		SessionCacheTimeout: time.Duration(get("session-cache-timeout").n) * time.Second,
 	}
 }
 
 // validateTLS tries to load the new TLS settings if the node uses TLS and one of them is being changed. It returns the
 // name of an unusable setting and the reason, or empty strings.
 func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, reason string) {
-	if !s.enabled("tls-port") && !s.enabled("tls-cluster") || !slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
+	if !s.enabled("tls-port") && !s.enabled("tls-cluster") ||
+		!slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
 		return "", ""
 	}
 	o := s.tlsOptions(values)

@@ -21,7 +21,8 @@ func UserSettings(s acl.Stored) []string {
 }
 
 func (s *Store) storedUsers() acl.Stored {
-	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"), Superseded: s.text(requirepassSuperseded) != ""}
+	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"),
+		Superseded: s.text(requirepassSuperseded) != ""}
 }
 
 // SwapSettings implements session.SettingsSwapper for an isolated node.

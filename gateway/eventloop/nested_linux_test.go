@@ -37,7 +37,8 @@ func TestNested(t *testing.T) {
 	var thread atomic.Int64
 	var slow atomic.Bool
 	outer.loops[0].post(func() { runtime.LockOSThread(); thread.Store(int64(unix.Gettid())) })
-	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }}, &harness{}, keepAlive)
+	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }},
+		&harness{}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -98,5 +98,6 @@ func (c *epollConn) reserveOutput() {
 // report the same connection, which must be read only once.
 func (c *epollConn) canBatchRead(events uint32) bool {
 	return events&unix.EPOLLIN != 0 && events&^(unix.EPOLLIN|unix.EPOLLOUT) == 0 &&
-		len(c.batchInput) == 0 && !c.ownsBuf && !c.hangup && !c.unprocessed && !c.shortRead && c.target == nil && !c.inputBlocked(0)
+		len(c.batchInput) == 0 && !c.ownsBuf && !c.hangup && !c.unprocessed && !c.shortRead && c.target == nil &&
+		!c.inputBlocked(0)
 }

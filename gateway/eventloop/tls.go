@@ -86,7 +86,8 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 	c := TLSServerConn(sock, s.Config())
 	if err := c.HandshakeContext(ctx); err != nil {
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
-			_, _ = sock.Write([]byte("-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\r\n"))
+			_, _ = sock.Write(
+				[]byte("-ERR this port requires TLS: connect with TLS, for example with redis-cli --tls\r\n"))
 		}
 		pending.Close()
 		return err

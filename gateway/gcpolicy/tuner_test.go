@@ -10,7 +10,9 @@ import (
 const mb = 1 << 20
 
 func TestPercentFollowsTheHeap(t *testing.T) {
-	for live, want := range map[uint64]int{0: 400, mb: 400, 8 * mb: 200, 16 * mb: 75, 32 * mb: 50, 160 * mb: 30, 1 << 40: 25} {
+	for live, want := range map[uint64]int{
+		0: 400, mb: 400, 8 * mb: 200, 16 * mb: 75, 32 * mb: 50, 160 * mb: 30, 1 << 40: 25,
+	} {
 		if got := percentFor(live); got != want {
 			t.Errorf("%d MB live: %d %%, want %d", live/mb, got, want)
 		}
@@ -19,7 +21,9 @@ func TestPercentFollowsTheHeap(t *testing.T) {
 
 func TestPercentIsSetWhenItDiffersEnough(t *testing.T) {
 	p := policy{}
-	for _, c := range []struct{ live, want int }{{mb, 400}, {2 * mb, 0}, {32 * mb, 50}, {33 * mb, 0}, {160 * mb, 30}, {200 * mb, 0}, {mb, 400}} {
+	for _, c := range []struct{ live, want int }{
+		{mb, 400}, {2 * mb, 0}, {32 * mb, 50}, {33 * mb, 0}, {160 * mb, 30}, {200 * mb, 0}, {mb, 400},
+	} {
 		if got, _ := p.step(&sample{live: uint64(c.live)}); got != c.want {
 			t.Errorf("%d MB live: set %d, want %d", c.live/mb, got, c.want)
 		}
@@ -39,9 +43,11 @@ func TestForcesCollectionWhenDue(t *testing.T) {
 		{"too early", 0, sample{now: start.Add(minForcedInterval - 1), cycles: 3, heap: 100 * mb, activity: 8}, false},
 		{"idle", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 7}, false},
 		{"small", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: minForcedHeap - 1, activity: 8}, false},
-		{"collected in the meantime", 0, sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
+		{"collected in the meantime", 0,
+			sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
 		{"dear", time.Second, sample{now: start.Add(19 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, false},
-		{"expensive but due", time.Second, sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
+		{"expensive but due", time.Second,
+			sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
 	} {
 		p := policy{cost: c.price}
 		if _, collect := p.step(&first); collect {
@@ -92,7 +98,8 @@ func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
 	for _, c := range []struct {
 		counts []uint64
 		want   time.Duration
-	}{{[]uint64{0, 0, 0}, 0}, {[]uint64{5, 1, 0}, 2 * time.Millisecond}, {[]uint64{0, 0, 1}, 2 * time.Millisecond}, {[]uint64{1, 0, 0}, time.Millisecond}} {
+	}{{[]uint64{0, 0, 0}, 0}, {[]uint64{5, 1, 0}, 2 * time.Millisecond}, {[]uint64{0, 0, 1}, 2 * time.Millisecond},
+		{[]uint64{1, 0, 0}, time.Millisecond}} {
 		h := &metrics.Float64Histogram{Counts: c.counts, Buckets: []float64{0, 0.001, 0.002, inf}}
 		if got := longest(h); got != c.want {
 			t.Errorf("%v: %v, want %v", c.counts, got, c.want)

@@ -27,7 +27,8 @@ func TestForward(t *testing.T) {
 		n.onLoop(func() {
 			for i := range count {
 				to := 1 + i%2 // nodes 2 and 3
-				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
+				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a,
+					uint64(i)) {
 					t.Errorf("request %d was not sent", i)
 				}
 			}
@@ -36,12 +37,14 @@ func TestForward(t *testing.T) {
 		for range count {
 			o := a.next()
 			last[o.ticket%2]++
-			if want := fmt.Sprint(":", last[o.ticket%2]); o.what != "replied" || o.content != want || int(o.ticket)/2+1 != last[o.ticket%2] {
+			if want := fmt.Sprint(":", last[o.ticket%2]); o.what != "replied" || o.content != want ||
+				int(o.ticket)/2+1 != last[o.ticket%2] {
 				t.Fatalf("got %v, want %s", o, want)
 			}
 		}
 		for i, other := range nodes[1:] {
-			if got, want := other.local(key(i+1, 1)), fmt.Sprintf("$%d %d", len(fmt.Sprint(count/2)), count/2); got != want {
+			if got, want :=
+				other.local(key(i+1, 1)), fmt.Sprintf("$%d %d", len(fmt.Sprint(count/2)), count/2); got != want {
 				t.Errorf("node %d has %s, want %s", i+2, got, want)
 			}
 		}
@@ -119,7 +122,8 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 		if f.kind != want.kind || f.id != uint64(i+1) || want.kind == kindReply && string(f.content) != want.content {
 			t.Errorf("response %d: kind %d, ID %d, %q", i+1, f.kind, f.id, f.content)
 		}
-		if seq, request, ok := readUvarint(f.content, true); f.kind == kindRefused && (!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
+		if seq, request, ok := readUvarint(f.content, true); f.kind == kindRefused &&
+			(!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
 			t.Errorf("response %d returns %q with generation %d", i+1, request, seq)
 		}
 	}
@@ -266,7 +270,8 @@ func TestConnectionBreaks(t *testing.T) {
 		}
 		for i := count - 1; i >= count/2; i-- {
 			r.send(encode(kindReply, ids[i], fmt.Appendf(nil, "+%d\r\n", i)))
-			if o := a.next(); o.what != "replied" || o.content != fmt.Sprintf("+%d", o.ticket) || o.ticket != uint64(i) {
+			if o := a.next(); o.what != "replied" || o.content != fmt.Sprintf("+%d", o.ticket) ||
+				o.ticket != uint64(i) {
 				t.Fatalf("%d: %v", i, o)
 			}
 		}
@@ -278,7 +283,9 @@ func TestConnectionBreaks(t *testing.T) {
 		}
 		r = p.accept()
 		await(t, "a new connection", func() bool { return n.net.Reachable(2) })
-		await(t, "a request to be sent on it", func() bool { return n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) })
+		await(t, "a request to be sent on it", func() bool {
+			return n.forward(2, a, 7, n.request(5, "GET", key(1, 1)))
+		})
 		r.send(encode(kindReply, r.frame().id, []byte("+again\r\n")))
 		if o := a.next(); o != (outcome{7, "replied", "+again"}) {
 			t.Error(o)
@@ -327,20 +334,22 @@ func TestGenerations(t *testing.T) {
 
 // An invalid frame from the peer closes an outbound connection.
 func TestInvalidResponses(t *testing.T) {
-	ran := wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
+	ran := wire.AppendSagaResponse(nil,
+		&engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
 	for name, in := range map[string][]byte{
-		"unsolicited reply":                     encode(kindReply, 1, []byte("+OK\r\n")),
-		"unsolicited refusal":                   encode(kindRefused, 1, []byte{0}),
-		"refusal without a generation":          encode(kindRefused, 0, nil),
-		"a request":                             encode(kindRequest, 1, []byte{0}),
-		"a saga request":                        encode(kindSagaRequest, 1, []byte{0}),
-		"a hello":                               encode(kindHello, 1, nil),
-		"a second welcome":                      appendWelcome(nil, nil),
-		"truncated saga response":               encode(kindSagaResponse, 0, ran[:len(ran)-1]),
-		"garbage":                               []byte("what is this, and what am I to do with it?"),
-		"zeros":                                 make([]byte, 16),
-		"oversized frame":                       binary.LittleEndian.AppendUint32(nil, MaxFrame+1),
-		"saga response for a nonexistent shard": encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
+		"unsolicited reply":            encode(kindReply, 1, []byte("+OK\r\n")),
+		"unsolicited refusal":          encode(kindRefused, 1, []byte{0}),
+		"refusal without a generation": encode(kindRefused, 0, nil),
+		"a request":                    encode(kindRequest, 1, []byte{0}),
+		"a saga request":               encode(kindSagaRequest, 1, []byte{0}),
+		"a hello":                      encode(kindHello, 1, nil),
+		"a second welcome":             appendWelcome(nil, nil),
+		"truncated saga response":      encode(kindSagaResponse, 0, ran[:len(ran)-1]),
+		"garbage":                      []byte("what is this, and what am I to do with it?"),
+		"zeros":                        make([]byte, 16),
+		"oversized frame":              binary.LittleEndian.AppendUint32(nil, MaxFrame+1),
+		"saga response for a nonexistent shard": encode(kindSagaResponse, 0,
+			wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, p, r, _ := withFakePeer(t, options{})
@@ -428,7 +437,9 @@ func TestLargeBothWays(t *testing.T) {
 				a := newRecorder(t)
 				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
 				get := n.request(5, "GET", key(to-1, 1))
-				await(t, "the first value", func() bool { return n.do(topology.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK" })
+				await(t, "the first value", func() bool {
+					return n.do(topology.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK"
+				})
 				const count = 24
 				open, sent := 0, 0
 				for sent < count || open > 0 {

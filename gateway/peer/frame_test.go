@@ -50,18 +50,20 @@ func TestMalformedFrames(t *testing.T) {
 		most int
 		want error
 	}{
-		"empty":                           {binary.LittleEndian.AppendUint32(nil, 0), MaxFrame, errFrame},
-		"one byte":                        {append(binary.LittleEndian.AppendUint32(nil, 1), 1), MaxFrame, errFrame},
-		"kind 0":                          {encode(0, 1, nil), MaxFrame, errFrame},
-		"unknown kind":                    {encode(kindEnd, 1, nil), MaxFrame, errFrame},
-		"kind 255":                        {encode(255, 1, nil), MaxFrame, errFrame},
-		"ID too long":                     {long, MaxFrame, errFrame},
-		"truncated ID":                    {append(binary.LittleEndian.AppendUint32(nil, 2), byte(kindReply), 128), MaxFrame, errFrame},
+		"empty":        {binary.LittleEndian.AppendUint32(nil, 0), MaxFrame, errFrame},
+		"one byte":     {append(binary.LittleEndian.AppendUint32(nil, 1), 1), MaxFrame, errFrame},
+		"kind 0":       {encode(0, 1, nil), MaxFrame, errFrame},
+		"unknown kind": {encode(kindEnd, 1, nil), MaxFrame, errFrame},
+		"kind 255":     {encode(255, 1, nil), MaxFrame, errFrame},
+		"ID too long":  {long, MaxFrame, errFrame},
+		"truncated ID": {append(binary.LittleEndian.AppendUint32(nil, 2), byte(kindReply), 128),
+			MaxFrame, errFrame},
 		"over the limit":                  {encode(kindReply, 1, make([]byte, 99)), 100, errTooLarge},
 		"announced length over the limit": {binary.LittleEndian.AppendUint32(nil, MaxFrame+1), MaxFrame, errTooLarge},
-		"maximum announced length":        {binary.LittleEndian.AppendUint32(nil, math.MaxUint32), MaxFrame, errTooLarge},
-		"at the limit":                    {encode(kindReply, 1, make([]byte, 98)), 100, nil},
-		"announced but incomplete":        {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
+		"maximum announced length": {binary.LittleEndian.AppendUint32(nil, math.MaxUint32), MaxFrame,
+			errTooLarge},
+		"at the limit":             {encode(kindReply, 1, make([]byte, 98)), 100, nil},
+		"announced but incomplete": {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
 	} {
 		if _, _, err := parseFrame(c.in, c.most); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
@@ -81,7 +83,8 @@ func FuzzParseFrame(f *testing.F) {
 			t.Fatalf("consumed %d of %d bytes", n, len(in))
 		}
 		again, m, err := parseFrame(encode(f.kind, f.id, f.content), MaxFrame)
-		if err != nil || m == 0 || again.kind != f.kind || again.id != f.id || string(again.content) != string(f.content) {
+		if err != nil || m == 0 || again.kind != f.kind || again.id != f.id ||
+			string(again.content) != string(f.content) {
 			t.Fatalf("%v round-trips as %v, %v", f, again, err)
 		}
 	})

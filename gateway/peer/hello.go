@@ -58,12 +58,14 @@ func parseHello(f *frame) (*hello, error) {
 	for i := range v {
 		v[i], b, ok = readUvarint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation = topology.MemberNumber(v[0]), v[1], topology.MemberNumber(v[2]), v[3], v[4]
+	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation =
+		topology.MemberNumber(v[0]), v[1], topology.MemberNumber(v[2]), v[3], v[4]
 	if !ok || v[0] > topology.MaxMembers || v[2] > topology.MaxMembers {
 		return nil, errFrame
 	}
 	if f.id < minProtocolVersion || h.minVersion > protocolVersion {
-		return nil, fmt.Errorf("incompatible Troupe versions: the dialing node supports peer protocol %d to %d, the accepting node %d to %d",
+		return nil, fmt.Errorf("incompatible Troupe versions: the dialing node supports peer protocol %d to %d, the "+
+			"accepting node %d to %d",
 			h.minVersion, f.id, minProtocolVersion, protocolVersion)
 	}
 	return h, nil
@@ -96,7 +98,8 @@ func (n *Network) checkHello(h *hello) error {
 		return errNotMember
 	}
 	if h.clusterID != d.ClusterID {
-		return fmt.Errorf("cluster mismatch: the dialing node is in cluster %s, the accepting node in %s (%s)", h.clusterID, d.ClusterID, d.ClusterName)
+		return fmt.Errorf("cluster mismatch: the dialing node is in cluster %s, the accepting node in %s (%s)",
+			h.clusterID, d.ClusterID, d.ClusterName)
 	}
 	m := d.ByID(h.id)
 	switch {

@@ -44,22 +44,33 @@ func TestHelloIsRefused(t *testing.T) {
 		change func(h *hello)
 		why    string
 	}{
-		"another cluster":                       {func(h *hello) { h.clusterID = strings.Repeat("f", 40) }, "the dialing node is in cluster ffff"},
-		"no cluster":                            {func(h *hello) { h.clusterID = "" }, "cluster mismatch"},
-		"an unknown node":                       {func(h *hello) { h.id = strings.Repeat("e", 40) }, "not a known member"},
-		"no node":                               {func(h *hello) { h.id = "" }, "not a known member"},
-		"another node's number":                 {func(h *hello) { h.number = 3 }, "not a known member"},
-		"this node itself":                      {func(h *hello) { h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation }, "same number as the accepting node"},
-		"an earlier incarnation":                {func(h *hello) { h.incarnation-- }, "incarnation does not match"},
-		"intended for another node":             {func(h *hello) { h.to = 2 }, "reached node number 1"},
-		"intended for the previous incarnation": {func(h *hello) { h.toIncarnation-- }, "different incarnation of the accepting node"},
-		"a much newer version":                  {func(h *hello) { h.minVersion = protocolVersion + 1 }, "incompatible Troupe versions"},
+		"another cluster": {func(h *hello) {
+			h.clusterID = strings.Repeat("f", 40)
+		}, "the dialing node is in cluster ffff"},
+		"no cluster": {func(h *hello) { h.clusterID = "" }, "cluster mismatch"},
+		"an unknown node": {func(h *hello) {
+			h.id = strings.Repeat("e", 40)
+		}, "not a known member"},
+		"no node":               {func(h *hello) { h.id = "" }, "not a known member"},
+		"another node's number": {func(h *hello) { h.number = 3 }, "not a known member"},
+		"this node itself": {func(h *hello) {
+			h.number, h.id, h.incarnation = 1, d.Members[0].ID, d.Members[0].Incarnation
+		}, "same number as the accepting node"},
+		"an earlier incarnation":    {func(h *hello) { h.incarnation-- }, "incarnation does not match"},
+		"intended for another node": {func(h *hello) { h.to = 2 }, "reached node number 1"},
+		"intended for the previous incarnation": {func(h *hello) {
+			h.toIncarnation--
+		}, "different incarnation of the accepting node"},
+		"a much newer version": {func(h *hello) {
+			h.minVersion = protocolVersion + 1
+		}, "incompatible Troupe versions"},
 	} {
 		before := n.net.Refused()
 		h := helloFrom(n, d, 2, 1)
 		c.change(h)
 		r := dial(t, n)
-		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") || !strings.Contains(err.Error(), c.why) {
+		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") ||
+			!strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: got %v, want %q", name, err, c.why)
 		}
 		r.awaitClose()
@@ -123,7 +134,8 @@ func TestNonMemberRefusesPeers(t *testing.T) {
 	for _, number := range []topology.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
 		r := dial(t, n)
-		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "has not joined a cluster") {
+		if err := sendHello(r.Conn, kindHello, h); err == nil ||
+			!strings.Contains(err.Error(), "has not joined a cluster") {
 			t.Errorf("number %d: %v", number, err)
 		}
 	}

@@ -31,17 +31,21 @@ func TestHostileFrames(t *testing.T) {
 	set := n.request(5, "SET", key(0, 2), "x")
 	order := &engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2,
-		Work: []engine.Work{{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(key(0, 1))}}}}},
+		Work: []engine.Work{
+			{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(key(0, 1))}}}},
+		},
 	}
 	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: order.Saga, Attempt: 1}
 	gone := keyRemoval{shard: 0, saga: 5, key: []byte(key(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
-		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)), encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
+		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)),
+		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindRemoveWaiter, 0, gone.append(nil)), encode(kindUnwatch, 0, gone.append(nil)),
 		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
-		encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
+		encode(kindSagaResponse, 0,
+			wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
 	}
 	whole := slices.Concat(frames...)
 	for i := range whole {
@@ -82,7 +86,9 @@ func TestMisroutedSagaRequests(t *testing.T) {
 	here, elsewhere := []byte(key(0, 1)), []byte(key(2, 1))
 	run := func(w engine.Work) []byte {
 		w.Epoch = 5
-		o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2, Work: []engine.Work{w}}
+		o := &engine.SagaRequest{
+			Kind: engine.RequestRun, Saga: 1<<40 | 2, Attempt: 1, Round: 1, Proto: 2, Work: []engine.Work{w},
+		}
 		return encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, o))
 	}
 	step := func(s engine.SagaStep) []byte { return run(engine.Work{Steps: []engine.SagaStep{s}}) }
@@ -96,11 +102,16 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		in   []byte
 		good bool
 	}{
-		"a step":                             {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, here}}), true},
-		"a step for another shard":           {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
-		"a step that is not a shard command": {step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
-		"a waiter":                           {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, here}}), true},
-		"a waiter for another shard":         {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
+		"a step": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, here}}),
+			true},
+		"a step for another shard": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, elsewhere}}),
+			false},
+		"a step that is not a shard command": {
+			step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
+		"a waiter": {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, here}}),
+			true},
+		"a waiter for another shard": {
+			step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, elsewhere}}), false},
 		"a lock":                             {lock(engine.Lock{}, here), true},
 		"a lock for another shard":           {lock(engine.Lock{}, elsewhere), false},
 		"a serve lock for another shard":     {lock(engine.Lock{Serve: true}, elsewhere), false},
@@ -113,7 +124,8 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		"a welcome":                          {appendWelcome(nil, nil), false},
 	} {
 		before := n.net.Refused()
-		sendHostile(t, n, d, append(c.in, encode(kindRequest, 1, append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
+		sendHostile(t, n, d, append(c.in, encode(kindRequest, 1,
+			append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
 		want := before
 		if !c.good {
 			want++
@@ -161,7 +173,8 @@ func TestHalfClosedPeer(t *testing.T) {
 		const count = 100
 		var all []byte
 		for i := range count {
-			all = append(all, encode(kindRequest, uint64(i), append([]byte{0}, wire.AppendRequest(nil, n.request(5, "INCR", key(0, 1)))...))...)
+			all = append(all, encode(kindRequest, uint64(i),
+				append([]byte{0}, wire.AppendRequest(nil, n.request(5, "INCR", key(0, 1)))...))...)
 		}
 		r.send(all)
 		if err := r.Conn.(*net.TCPConn).CloseWrite(); err != nil {

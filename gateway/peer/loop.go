@@ -68,23 +68,30 @@ func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
 
 // Forward sends a request to the node that owns its shard. conn is the client connection that is waiting for the reply.
 // Forward returns false, and sends nothing, if the peer is not connected or is too slow.
-func (l *Loop) Forward(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) Forward(
+	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
+) bool {
 	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
 // Call is like Forward, for a multi-key command whose keys are all on the given node. The node also refuses the command
 // if it cannot run it immediately.
-func (l *Loop) Call(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) Call(
+	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
+) bool {
 	return l.sendRequest(kindCall, to, r, conn, handler, ticket)
 }
 
-func (l *Loop) sendRequest(k frameKind, to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) sendRequest(
+	k frameKind, to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
+) bool {
 	s := l.connTo(to)
 	switch {
 	case s == nil:
 		return false
 	case s.loop != l:
-		return l.postRequest(s, postedFrame{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket}, crossLoopHandler{conn: conn, handler: handler})
+		return l.postRequest(s, postedFrame{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket},
+			crossLoopHandler{conn: conn, handler: handler})
 	case s.full():
 		return false
 	}
@@ -173,7 +180,8 @@ func (h crossLoopHandler) Unknown(ticket uint64, request []byte) {
 }
 
 func newLoop(n *Network) *Loop {
-	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{}, routes: map[topology.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
+	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{},
+		routes: map[topology.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
 }
 
 // EmitLater schedules a call to e.Emit at the end of this iteration.

@@ -24,7 +24,9 @@ func TestLateMessagesAreDropped(t *testing.T) {
 	}
 	old, now := open(1), open(1)
 	say := func(s *inboundConn, lane, number uint64, what string) error {
-		return s.handleMessage(&frame{kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, what...)})
+		return s.handleMessage(&frame{
+			kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, what...),
+		})
 	}
 	for _, err := range []error{
 		say(old, 1, 1, "a"), say(now, 1, 3, "c"), say(old, 1, 2, "late"), say(old, 1, 3, "twice"),
@@ -40,7 +42,8 @@ func TestLateMessagesAreDropped(t *testing.T) {
 	if err := say(now, 1, 9, "bad"); !errors.Is(err, errFrame) {
 		t.Errorf("malformed message: got %v, want errFrame", err)
 	}
-	if now.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil || now.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
+	if now.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil ||
+		now.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
 		t.Error("a message with a missing or unknown topic was accepted")
 	}
 }

@@ -15,7 +15,9 @@ import (
 )
 
 // replace starts a new incarnation of the given member and stores it in nodes.
-func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.MemberNumber, o options) *topology.Topology {
+func replace(
+	t *testing.T, nodes []*node, d *topology.Topology, number topology.MemberNumber, o options,
+) *topology.Topology {
 	t.Helper()
 	n := start(t, o)
 	next := changed(d, func(d *topology.Topology) {
@@ -336,7 +338,8 @@ func TestConnectionToDroppedPeer(t *testing.T) {
 	n := start(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.addConn(ctx, s) || n.net.Reachable(2) || n.loop.conns[2] != nil {
+	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.addConn(ctx, s) || n.net.Reachable(2) ||
+		n.loop.conns[2] != nil {
 		t.Error("the connection was registered")
 	}
 }

@@ -78,7 +78,8 @@ func (c *outboundConn) unsent() int {
 func (c *outboundConn) congested() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.postedBytes+int(c.unsentBytes.Load()+c.conn.Unsent()) > softUnsentLimit || len(c.posted)+int(c.inFlight.Load()) >= maxInFlight
+	return c.postedBytes+int(c.unsentBytes.Load()+c.conn.Unsent()) > softUnsentLimit ||
+		len(c.posted)+int(c.inFlight.Load()) >= maxInFlight
 }
 
 // publishLoad updates the estimates that other goroutines read.
@@ -88,7 +89,9 @@ func (c *outboundConn) publishLoad() {
 }
 
 // beginRequest registers a request or call and appends the start of its frame.
-func (c *outboundConn) beginRequest(k frameKind, handler ReplyHandler, ticket, generation uint64) (out []byte, start int) {
+func (c *outboundConn) beginRequest(
+	k frameKind, handler ReplyHandler, ticket, generation uint64,
+) (out []byte, start int) {
 	out, start = beginFrame(c.out, k, c.pending.add(handler, ticket))
 	return binary.AppendUvarint(out, generation), start
 }

@@ -23,7 +23,9 @@ func (r *rawConn) partition() (heal func()) {
 		r.t.Skip("packets cannot be dropped here: ", err)
 	}
 	return func() {
-		_ = sock.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) })
+		_ = sock.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
+		})
 	}
 }
 

@@ -39,7 +39,8 @@ func TestRequestRingMatchesModel(t *testing.T) {
 			case 5: // an unknown ID
 				checkRemove(t, &a, open, rapid.Uint64().Draw(t, "unknown"))
 			}
-			if a.len() < len(open) || len(a.ring) < a.len() || len(a.ring) > max(initialRingSize, 2*a.len()+initialRingSize) && len(open) > initialRingSize {
+			if a.len() < len(open) || len(a.ring) < a.len() ||
+				len(a.ring) > max(initialRingSize, 2*a.len()+initialRingSize) && len(open) > initialRingSize {
 				t.Fatalf("%d unanswered, length %d, capacity %d", len(open), a.len(), len(a.ring))
 			}
 		}

@@ -55,14 +55,16 @@ func await(t testing.TB, what string, ok func() bool) {
 // newTopology returns a topology of n members, with shards assigned round-robin.
 func newTopology(n int) *topology.Topology {
 	d := &topology.Topology{
-		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]topology.Assignment, shards),
+		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test",
+		Assignments: make([]topology.Assignment, shards),
 	}
 	for i := range d.Assignments {
 		d.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 5}
 	}
 	for i := range n {
 		d.Members = append(d.Members, topology.Member{
-			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
+			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
 			Host: "127.0.0.1", Incarnation: uint64(100 + i),
 		})
 	}
@@ -146,7 +148,8 @@ func start(t testing.TB, o options) *node {
 	logger := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
-		Shards: shards, Seed: 1, Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
+		Shards: shards, Seed: 1, Effects: noEffects{}, Config: engine.DefaultConfig(),
+		Logger:   slog.New(slog.DiscardHandler),
 		ColdKeys: -1, // enables prefetching even with few keys
 	})
 	if err != nil {
@@ -171,7 +174,9 @@ func start(t testing.TB, o options) *node {
 		n.net.Listen(topic, f)
 	}
 	sagas.SetPeers(n.net)
-	if n.driver, err = eventloop.New(eventloop.Options{Loops: max(o.loops, 1), Portable: o.portable}, n, func() int { return 0 }); err != nil {
+	if n.driver, err = eventloop.New(eventloop.Options{Loops: max(o.loops, 1), Portable: o.portable}, n, func() int {
+		return 0
+	}); err != nil {
 		t.Fatal(err)
 	}
 	n.net.Attach(n.driver)
@@ -399,7 +404,8 @@ func dial(t testing.TB, n *node) *rawConn {
 }
 
 func authenticate(t testing.TB, c net.Conn, n *node) error {
-	return nodeauth.Secret{}.Connect(t.Context(), c, nodeauth.Peer, recipientName(n.node.Env.Topology.Load().LocalMember()))
+	return nodeauth.Secret{}.Connect(t.Context(), c, nodeauth.Peer,
+		recipientName(n.node.Env.Topology.Load().LocalMember()))
 }
 
 func dialUnauthenticated(t testing.TB, n *node) *rawConn {

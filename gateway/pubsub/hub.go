@@ -67,7 +67,8 @@ type Hub struct {
 
 // New returns a hub without subscribers.
 func New() *Hub {
-	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{}, peers: map[topology.MemberNumber]*peerNode{}}
+	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{},
+		peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {
 		h.topics[k] = map[string]*topic{}
 	}

@@ -119,7 +119,8 @@ func (p *hubPair) checkConverged() {
 		}
 	}
 	if live != len(p.to.topics[patternKind]) || len(p.to.patterns) > 2*live {
-		p.t.Fatalf("%d patterns exist, but the ordered list has %d entries", len(p.to.topics[patternKind]), len(p.to.patterns))
+		p.t.Fatalf("%d patterns exist, but the ordered list has %d entries",
+			len(p.to.topics[patternKind]), len(p.to.patterns))
 	}
 	if p.from.peers[2].outbound.acked != p.from.version {
 		p.t.Fatal("the sender's latest version is not acknowledged")
@@ -163,7 +164,9 @@ func TestInterestUpdatesConverge(t *testing.T) {
 				}
 			default:
 				for range r.IntN(2000) / 10 {
-					key := topicKey{kind(r.IntN(int(monitorKind))), fmt.Sprintf("topic %0*d", 1+r.IntN(300), r.IntN(100))}
+					key := topicKey{
+						kind(r.IntN(int(monitorKind))), fmt.Sprintf("topic %0*d", 1+r.IntN(300), r.IntN(100)),
+					}
 					p.setSubscribers(key, r.IntN(3))
 				}
 			}
@@ -234,13 +237,15 @@ func TestMalformedMessages(t *testing.T) {
 			t.Errorf("an update truncated to %d bytes was accepted", n)
 		}
 	}
-	for _, bad := range [][]byte{nil, {updateFlagsEnd}, {0, 1}, {0, 1, 1, byte(numKinds), 1, 0}, {0, 1, 1, 0, 1, 2, 'x'}, {0, 1, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}} {
+	for _, bad := range [][]byte{nil, {updateFlagsEnd}, {0, 1}, {0, 1, 1, byte(numKinds), 1, 0},
+		{0, 1, 1, 0, 1, 2, 'x'}, {0, 1, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}} {
 		if _, err := parseInterestUpdate(bad); err == nil {
 			t.Errorf("malformed update %x was accepted", bad)
 		}
 	}
 	message := appendMessage(nil, shardChannelKind, []byte("name"), []byte("text"))
-	if k, name, text, err := parseMessage(message); err != nil || k != shardChannelKind || string(name) != "name" || string(text) != "text" {
+	if k, name, text, err := parseMessage(message); err != nil || k != shardChannelKind || string(name) != "name" ||
+		string(text) != "text" {
 		t.Errorf("%d %q %q %v", k, name, text, err)
 	}
 	for _, bad := range [][]byte{nil, {0}, {byte(patternKind), 0}, {9, 0}, message[:4], {0, 0x80}} {
@@ -253,7 +258,8 @@ func TestMalformedMessages(t *testing.T) {
 		t.Error("accepted an update that expects no response, or a message that expects one")
 	}
 	var response []byte
-	if err := h.receiveInterest(1, whole, func(b []byte) { response = b }); err != nil || !bytes.Equal(response, []byte{0}) {
+	if err := h.receiveInterest(1, whole, func(b []byte) { response = b }); err != nil ||
+		!bytes.Equal(response, []byte{0}) {
 		t.Errorf("an unknown peer got response %x (error: %v), want 00", response, err)
 	}
 }

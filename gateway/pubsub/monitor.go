@@ -41,7 +41,9 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not reply to a repeated MONITOR
-	case slices.ContainsFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
+	case slices.ContainsFunc(s.Server.Peers(), func(n topology.MemberNumber) bool {
+		return d.LacksCommand(n, monitorSpec.Number)
+	}):
 		r.Out.Error(saga.ErrUnsupported)
 	default:
 		h.subscribe(s, monitorKind, nil)
@@ -56,7 +58,8 @@ func (h *Hub) FeedMonitors(by *session.Session, db int, args [][]byte) {
 	if by != nil {
 		from, to = by.Conn.Remote, h.senderOf(by)
 	}
-	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]", monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
+	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]",
+		monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
 	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
 }
 

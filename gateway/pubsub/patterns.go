@@ -24,7 +24,8 @@ const (
 	yieldSteps = 1 << 14
 )
 
-const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: patterns with text between two '*' are limited to 1024 and to 64 KiB in total per connection"
+const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: patterns with text between two '*' are " +
+	"limited to 1024 and to 64 KiB in total per connection"
 
 func matchBudget(name []byte) int { return baseSteps + stepsPerByte*len(name) }
 
@@ -92,7 +93,8 @@ func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscrib
 	users := map[string][]*unmatched{}
 	for _, sub := range h.sessions {
 		if len(sub.topics[patternKind]) > 0 && !sub.isClosed() {
-			users[sub.user] = append(users[sub.user], &unmatched{sub, slices.Collect(maps.Keys(sub.topics[patternKind]))})
+			users[sub.user] = append(users[sub.user],
+				&unmatched{sub, slices.Collect(maps.Keys(sub.topics[patternKind]))})
 		}
 	}
 	decided := map[*topic]bool{}

@@ -74,7 +74,8 @@ func (h *Hub) ApplyTopology(d *topology.Topology) {
 		h.incarnation = me.Incarnation
 	}
 	for number, p := range h.peers {
-		if m := d.Member(number); m == nil || number == d.Self || m.State == topology.Down || m.Incarnation != p.incarnation {
+		if m := d.Member(number); m == nil || number == d.Self || m.State == topology.Down ||
+			m.Incarnation != p.incarnation {
 			h.removePeer(p)
 		}
 	}
@@ -160,7 +161,8 @@ func (h *Hub) markDirty(key topicKey) {
 			t.dirty = map[topicKey]struct{}{}
 		}
 		t.dirty[key] = struct{}{}
-		if len(t.dirty) > h.localTopics[channelKind]+h.localTopics[patternKind]+h.localTopics[shardChannelKind]+maxPendingRemovals {
+		if len(t.dirty) > h.localTopics[channelKind]+h.localTopics[patternKind]+h.localTopics[shardChannelKind]+
+			maxPendingRemovals {
 			t.restart()
 		}
 	}

@@ -12,15 +12,16 @@ import (
 )
 
 var publishSpec = command.Spec{
-	Name:       "publish",
-	Number:     157,
-	Group:      command.GroupPubSub,
-	Since:      "2.0.0",
-	Summary:    "Publishes a message to a channel",
-	Complexity: "O(N+M), where N is the number of subscribers of the channel and M is the number of subscribed patterns",
-	Arity:      3,
-	Flags:      command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
-	Route:      command.RouteLocal,
+	Name:    "publish",
+	Number:  157,
+	Group:   command.GroupPubSub,
+	Since:   "2.0.0",
+	Summary: "Publishes a message to a channel",
+	Complexity: "O(N+M), where N is the number of subscribers of the channel and M is the number of subscribed " +
+		"patterns",
+	Arity: 3,
+	Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "channel", Type: command.ArgString},
 		{Name: "message", Type: command.ArgString},
@@ -77,7 +78,8 @@ func publish(k kind) session.LocalHandler {
 	}
 }
 
-const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size (proto-max-reply-len); nothing was published"
+const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size " +
+	"(proto-max-reply-len); nothing was published"
 
 // minCheckedMessage is the message size below which the fan-out is not checked, because the check would cost as much as
 // sending the message.

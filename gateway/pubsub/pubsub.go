@@ -172,14 +172,16 @@ func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
 	}
 	var unreachable session.PeerReplies
 	for _, n := range s.Server.Peers() {
-		if peers := s.Server.PeerNet; peers.Suspected(n) || peers.UnreachableMillis(n) >= confirmTimeout.Milliseconds() {
+		if peers := s.Server.PeerNet; peers.Suspected(n) ||
+			peers.UnreachableMillis(n) >= confirmTimeout.Milliseconds() {
 			unreachable = append(unreachable, session.PeerReply{From: n})
 		}
 	}
 	if len(unreachable) == 0 {
 		return false
 	}
-	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) + ": its subscribers are unknown"))
+	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) +
+		": its subscribers are unknown"))
 	return true
 }
 

@@ -223,7 +223,9 @@ func TestOrderOfEachPublisher(t *testing.T) {
 		const publishers, messages, listeners = 6, 400, 6
 		var all sync.WaitGroup
 		for i := range listeners {
-			client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: testTimeout})
+			client := redis.NewClient(&redis.Options{
+				Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: testTimeout,
+			})
 			t.Cleanup(func() { client.Close() })
 			sub := client.Subscribe(t.Context(), "ch")
 			if i%3 == 0 {

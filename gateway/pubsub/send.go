@@ -46,7 +46,9 @@ func (h *Hub) publish(k kind, name, message []byte, self *session.Session, to se
 	return h.send(topicMessage, k, name, message, self, to)
 }
 
-func (h *Hub) send(topic peer.Topic, k kind, name, message []byte, self *session.Session, to sender) (receivers, steps int) {
+func (h *Hub) send(
+	topic peer.Topic, k kind, name, message []byte, self *session.Session, to sender,
+) (receivers, steps int) {
 	var buf [inlineTargets]target
 	h.mu.RLock()
 	receivers, steps = h.deliverLocal(k, name, message, self, false)
@@ -245,7 +247,9 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 func (h *Hub) PeerMessageCounts() (sent, received uint64) { return h.sent.Load(), h.received.Load() }
 
 // messageTypes holds the first element of a message for each kind of subscription.
-var messageTypes = [numKinds][]byte{channelKind: []byte("message"), patternKind: []byte("pmessage"), shardChannelKind: []byte("smessage")}
+var messageTypes = [numKinds][]byte{
+	channelKind: []byte("message"), patternKind: []byte("pmessage"), shardChannelKind: []byte("smessage"),
+}
 
 // encodeMessage encodes a message without its first byte, which is the only difference between RESP2 and RESP3.
 func encodeMessage(elements ...[]byte) []byte {

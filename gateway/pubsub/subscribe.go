@@ -27,8 +27,12 @@ var Commands = []session.Command{
 
 // These are the first elements of the replies to subscribe and unsubscribe commands.
 var (
-	subscribeReplyTypes   = [numKinds]string{channelKind: "subscribe", patternKind: "psubscribe", shardChannelKind: "ssubscribe"}
-	unsubscribeReplyTypes = [numKinds]string{channelKind: "unsubscribe", patternKind: "punsubscribe", shardChannelKind: "sunsubscribe"}
+	subscribeReplyTypes = [numKinds]string{
+		channelKind: "subscribe", patternKind: "psubscribe", shardChannelKind: "ssubscribe",
+	}
+	unsubscribeReplyTypes = [numKinds]string{
+		channelKind: "unsubscribe", patternKind: "punsubscribe", shardChannelKind: "sunsubscribe",
+	}
 )
 
 // subscribe returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which writes one reply per name. In a

@@ -52,15 +52,16 @@ var psubscribeSpec = command.Spec{
 }
 
 var punsubscribeSpec = command.Spec{
-	Name:       "punsubscribe",
-	Number:     165,
-	Group:      command.GroupPubSub,
-	Since:      "2.0.0",
-	Summary:    "Unsubscribes from patterns",
-	Complexity: "O(N+M), where N is the number of patterns of this client and M is the number of patterns of all clients",
-	Arity:      -1,
-	Flags:      command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale,
-	Route:      command.RouteLocal,
+	Name:    "punsubscribe",
+	Number:  165,
+	Group:   command.GroupPubSub,
+	Since:   "2.0.0",
+	Summary: "Unsubscribes from patterns",
+	Complexity: "O(N+M), where N is the number of patterns of this client and M is the number of patterns of all " +
+		"clients",
+	Arity: -1,
+	Flags: command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale,
+	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "pattern", Type: command.ArgPattern, Optional: true, Multiple: true},
 	},

@@ -94,7 +94,8 @@ var bulkCases = []streamCase{
 	{name: "bulk hidden by NUL too long", in: "*1\r\n\x00" + strings.Repeat("\r\n", MaxInlineSize/2)},
 	{name: "error after commands", in: ping + ping + "*1\r\n$-5\r\n" + ping},
 	{name: "big bulk", in: enc("ECHO", strings.Repeat("x", 300_000)) + ping},
-	{name: "many arguments", in: enc(append([]string{"EVAL", "return ARGV", "0"}, strings.Fields(strings.Repeat("ab ", 3000))...)...) + ping},
+	{name: "many arguments", in: enc(
+		append([]string{"EVAL", "return ARGV", "0"}, strings.Fields(strings.Repeat("ab ", 3000))...)...) + ping},
 }
 
 var inlineCases = []streamCase{

@@ -47,7 +47,8 @@ func TestDetachedArgsWithAnySplit(t *testing.T) {
 	detached := 0
 	rapid.Check(t, func(t *rapid.T) {
 		word := rapid.Custom(func(t *rapid.T) string {
-			n := rapid.SampledFrom([]int{0, 1, 7, LargeBulk - 1, LargeBulk, LargeBulk + 1, 3 * LargeBulk}).Draw(t, "size")
+			n := rapid.SampledFrom([]int{0, 1, 7, LargeBulk - 1, LargeBulk, LargeBulk + 1, 3 * LargeBulk}).Draw(t,
+				"size")
 			return strings.Repeat(string(rapid.ByteRange('a', 'z').Draw(t, "letter")), n)
 		})
 		commands := rapid.SliceOfN(rapid.SliceOfN(word, 1, 6), 1, 5).Draw(t, "commands")
@@ -63,7 +64,8 @@ func TestDetachedArgsWithAnySplit(t *testing.T) {
 			from = to
 		}
 		if !slices.EqualFunc(l.commands, commands, slices.Equal[[]string]) || l.err != "" || len(l.tail)+l.missing > 0 {
-			t.Fatalf("parsed %d of %d commands, error %q, %d bytes left", len(l.commands), len(commands), l.err, len(l.tail))
+			t.Fatalf("parsed %d of %d commands, error %q, %d bytes left",
+				len(l.commands), len(commands), l.err, len(l.tail))
 		}
 		detached += l.detached
 	})

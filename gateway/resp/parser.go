@@ -242,7 +242,9 @@ func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
 // length parses the number after the type byte of the header line at pos. next is the offset after the line, or 0 if
 // the line is incomplete, and ok reports whether the number is valid. The caller must check the type byte, because
 // Redis looks for the end of the line before it checks the type.
-func (p *Parser) length(b []byte, kind byte, lim *Limits, tooLong *ProtocolError) (v int64, next int, ok bool, err *ProtocolError) {
+func (p *Parser) length(
+	b []byte, kind byte, lim *Limits, tooLong *ProtocolError,
+) (v int64, next int, ok bool, err *ProtocolError) {
 	if p.pos < len(b) && b[p.pos] == kind {
 		if v, next := shortLength(b, p.pos+1); next > 0 {
 			return int64(v), next, true, nil

@@ -32,7 +32,8 @@ type AccessControl struct {
 // These are the authentication errors.
 const (
 	ErrWrongPass       reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
-	ErrTooManyFailures reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again in a minute"
+	ErrTooManyFailures reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again " +
+		"in a minute"
 )
 
 // Authenticate returns the user with this name and password, for a client at remote ("ip:port"). It fails with
@@ -139,7 +140,8 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	if d.Reason == acl.DeniedCommand {
 		return reply.Error("NOPERM this user has no permissions to run the '" + d.Object + "' command")
 	}
-	return reply.Error("NOPERM this user has no permissions to access one of the " + d.Reason.String() + "s used as arguments")
+	return reply.Error("NOPERM this user has no permissions to access one of the " + d.Reason.String() +
+		"s used as arguments")
 }
 
 // The internal command ~denied <reason> replaces a queued command that the user is no longer allowed to run.
@@ -165,7 +167,8 @@ func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
 			s.logDenial(d, denialContext(true), s.User.Name)
-			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedSpec.Name), Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
+			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedSpec.Name),
+				Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}
 }

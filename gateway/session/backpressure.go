@@ -30,7 +30,9 @@ func (d *delegatedCall) Deferred(ticket uint64, request []byte) {
 }
 
 // deferRequest queues a request to be resent once the client has read the preceding replies.
-func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte, *command.Table, *wire.Request) error) {
+func (f *inflight) deferRequest(
+	ticket uint64, request []byte, parse func([]byte, *command.Table, *wire.Request) error,
+) {
 	var r wire.Request
 	a := f.s.Replies.find(ticket)
 	if a == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {

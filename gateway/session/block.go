@@ -50,7 +50,9 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 			othersBlocked := s.Server.Stats.Blocked.Load() > 1
 			// A list move may wake another client when the destination shard commits.
 			if b.rerunDone(); block.Resume && othersBlocked {
-				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() { s.Server.admission.handoffs.end(handoff) })
+				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() {
+					s.Server.admission.handoffs.end(handoff)
+				})
 			} else {
 				s.Server.admission.handoffs.end(handoff)
 			}

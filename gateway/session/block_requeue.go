@@ -30,7 +30,8 @@ func (b *blockedCommand) movedQueue(d *topology.Topology) *waitQueue {
 	for i := range b.queues {
 		at := &b.queues[i]
 		p := &d.Assignments[at.shard]
-		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == topology.Down && !d.CanFailOver(m.Number) {
+		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil ||
+			m.State == topology.Down && !d.CanFailOver(m.Number) {
 			return at
 		}
 	}
@@ -98,7 +99,9 @@ func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 		s.shared.mu.Unlock()
 	}
 	srv.mu.Unlock()
-	slices.SortFunc(waits, func(a, b *blockedCommand) int { return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga) })
+	slices.SortFunc(waits, func(a, b *blockedCommand) int {
+		return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga)
+	})
 	return waits
 }
 

@@ -24,8 +24,11 @@ var busySpec = command.Spec{
 
 func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
 	cmd, d, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
-	others := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
-	srv.Query(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil, func(PeerReplies) {})
+	others := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
+		return d.LacksCommand(n, cmd.Number)
+	})
+	srv.Query(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil,
+		func(PeerReplies) {})
 }
 
 func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {

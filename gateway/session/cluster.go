@@ -154,17 +154,19 @@ type LossAcknowledger interface {
 
 // ReplicationStatus describes the cluster's replication.
 type ReplicationStatus struct {
-	ReplicationFactor int              `json:"replication_factor"` // target number of nodes per shard, including the primary
-	Failovers         []FailoverStatus `json:"failovers"`          // recent failovers, oldest first
+	// Target number of nodes per shard, including the primary.
+	ReplicationFactor int              `json:"replication_factor"`
+	Failovers         []FailoverStatus `json:"failovers"` // recent failovers, oldest first
 }
 
 // FailoverStatus describes a failover from one node to another.
 type FailoverStatus struct {
-	From               topology.MemberNumber `json:"from"`
-	To                 topology.MemberNumber `json:"to"`
-	At                 int64                 `json:"at"`
-	UnresponsiveMillis int64                 `json:"unresponsive_ms"` // how long From had been unresponsive, or 0 if unknown
-	Shards             int                   `json:"shards"`
+	From topology.MemberNumber `json:"from"`
+	To   topology.MemberNumber `json:"to"`
+	At   int64                 `json:"at"`
+	// How long From had been unresponsive, or 0 if unknown.
+	UnresponsiveMillis int64 `json:"unresponsive_ms"`
+	Shards             int   `json:"shards"`
 }
 
 // MissingStatus describes the missing nodes and the data that they held.
@@ -284,7 +286,8 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]topology.MemberNumber{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
-		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
+		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},
+		ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
 	for _, t := range d.Failovers {
 		st.Failovers = append(st.Failovers, FailoverStatus(t))
@@ -305,7 +308,8 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 		shardCounts[p.Primary]++
 		if p.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Reason: MoveReason(&p), KeysLeft: Unknown, BytesLeft: Unknown,
+				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Reason: MoveReason(&p), KeysLeft: Unknown,
+				BytesLeft: Unknown,
 			})
 		}
 	}
@@ -313,9 +317,11 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 		m := &d.Members[i]
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
-			Host: m.Host, ClientPort: m.ClientPort, ClusterModePort: m.ClusterModePort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
-			PeerPort: m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
-			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness, Restarting: m.Restarting},
+			Host: m.Host, ClientPort: m.ClientPort, ClusterModePort: m.ClusterModePort, GossipPort: m.GossipPort,
+			ActorPort: m.ActorPort,
+			PeerPort:  m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
+			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness,
+				Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
@@ -324,7 +330,8 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 			}
 		}
 		underReplicated := func(a topology.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
-		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != topology.Down && !slices.ContainsFunc(d.Assignments, underReplicated) {
+		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != topology.Down &&
+			!slices.ContainsFunc(d.Assignments, underReplicated) {
 			st.Nodes[i].StoredAt = replica.Number
 		}
 	}
@@ -352,7 +359,8 @@ func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []top
 // nothing, and a shard that has a preferred primary is synced only to that node.
 func needsFullSync(d *topology.Topology, m, replica *topology.Member) bool {
 	missing := func(a topology.Assignment) bool {
-		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
+		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) &&
+			(a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, missing))
 }

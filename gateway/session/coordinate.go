@@ -38,7 +38,9 @@ type wakeupTimer struct {
 func (a *wakeupTimer) arm() {
 	if conn := a.conn; !a.armed {
 		a.armed = true
-		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() { conn.PostLoop(func() { a.armed = false }) })
+		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() {
+			conn.PostLoop(func() { a.armed = false })
+		})
 	}
 }
 

@@ -57,7 +57,8 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 			done()
 			return
 		}
-		call.Now, call.Client, call.NodeScope, call.Policy = time.Now().UnixMilli(), template.Client, template.NodeScope, template.Policy
+		call.Now, call.Client, call.NodeScope, call.Policy =
+			time.Now().UnixMilli(), template.Client, template.NodeScope, template.Policy
 		call.Local, call.Post = s, s.poster.postAlways
 		s.Server.Sagas.Submit(nil, call, done)
 	}

@@ -100,7 +100,8 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 	s, f := d.s, (*inflight)(d)
 	s.poster.runGuarded(func() {
 		var r wire.Request
-		if s.Replies.find(ticket) == nil || s.poster.closed.Load() || wire.ParseCall(request, s.Server.Table, &r) != nil {
+		if s.Replies.find(ticket) == nil || s.poster.closed.Load() ||
+			wire.ParseCall(request, s.Server.Table, &r) != nil {
 			s.w.coordinating--
 			f.fail(ticket, errNodeUnreachable)
 			return

@@ -16,9 +16,12 @@ import (
 const (
 	errFenced            reply.Error = "CLUSTERDOWN This node has lost quorum"
 	errNodeDown          reply.Error = "CLUSTERDOWN The primary for this key is down"
-	errNodeDownPersisted reply.Error = "CLUSTERDOWN The primary for this key is down; the key is on its disk and will be available when that node restarts"
-	errNodeUnreachable   reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking too long; the command had no effect"
-	errOutcomeUnknown    reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed"
+	errNodeDownPersisted reply.Error = "CLUSTERDOWN The primary for this key is down; the key is on its disk and " +
+		"will be available when that node restarts"
+	errNodeUnreachable reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking " +
+		"too long; the command had no effect"
+	errOutcomeUnknown reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or " +
+		"may not have been executed"
 )
 
 // A command that cannot be sent, or that is refused because its shard has moved, is retried for routeTimeout. That is
@@ -63,7 +66,8 @@ func (f *inflight) forward(primary topology.MemberNumber, c keyCommand) {
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
 	assigned := &f.topo.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
-	if assigned.Primary == primary && !f.retries.pending() && !f.topo.LacksCommand(primary, c.cmd.Number) && f.send(assigned, &c, ticket) {
+	if assigned.Primary == primary && !f.retries.pending() && !f.topo.LacksCommand(primary, c.cmd.Number) &&
+		f.send(assigned, &c, ticket) {
 		return
 	}
 	c.args = argbuf.Clone(c.args)
@@ -80,7 +84,9 @@ func (f *inflight) reroute(c keyCommand) {
 // is too slow.
 func (f *inflight) send(to *topology.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
-	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
+	w.remote = wire.Request{
+		Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client,
+	}
 	a := f.s.Replies.find(ticket)
 	f.setFlowControl(&w.remote, a)
 	ok := w.loop.Forward(to.Primary, &w.remote, conn, f, ticket)

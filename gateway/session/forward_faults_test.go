@@ -128,7 +128,8 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 			waiting(3)
 			go func() { defer close(stopped); tc.stop(1) }()
 			for _, want := range []string{
-				"-UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed", "+OK",
+				"-UNKNOWN Lost the connection to the primary for this key; the command may or may not have been " +
+					"executed", "+OK",
 				"-CLUSTERDOWN The primary for this key is down", "+OK", "-UNKNOWN", "$x",
 			} {
 				if got := c.read(); !strings.HasPrefix(got, want) {
@@ -179,13 +180,15 @@ func TestCommandsWaitForFailover(t *testing.T) {
 		tc.await("the client to block", func() bool { return c.info("blocked_clients") == "1" })
 		reader, stopped := tc.dial(0), make(chan struct{})
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
-			reader.send(slices.Concat(encodeCommand("GET", lost), encodeCommand("SET", lost, "unknown"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
+			reader.send(slices.Concat(encodeCommand("GET", lost), encodeCommand("SET", lost, "unknown"),
+				encodeCommand("GET", localKey), encodeCommand("GET", lost)))
 			waiting(3)
 			go func() { defer close(stopped); tc.stop(1) }()
 			tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 		})
 		<-stopped
-		c.send(slices.Concat(encodeCommand("SET", lost, "x"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
+		c.send(
+			slices.Concat(encodeCommand("SET", lost, "x"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
 		tc.change(func(d *topology.Topology) { d.Members[1].State = topology.Down })
 		tc.applyTopology(0)
 		tc.applyTopology(2)
@@ -226,7 +229,8 @@ func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 		c := tc.dial(0)
 		key, other := keyAt(1, 1), keyAt(4, 1) // both are on the departing node
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
-			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key), encodeCommand("SET", other, "x")))
+			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key),
+				encodeCommand("SET", other, "x")))
 			waiting(1)
 			tc.change(func(d *topology.Topology) {
 				d.Members = append(d.Members[:1], d.Members[2:]...)
@@ -341,7 +345,8 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 				tc.await("the peer connections to recover", func() bool { got = c.do("GET", k); return got[0] != '-' })
 				done, err := strconv.Atoi(strings.TrimPrefix(strings.Replace(got, "nil", "$0", 1), "$"))
 				if err != nil || done < n.acknowledged || done > n.acknowledged+n.unknown {
-					t.Errorf("%s is %s after %d acknowledged and %d unknown increments", k, got, n.acknowledged, n.unknown)
+					t.Errorf("%s is %s after %d acknowledged and %d unknown increments",
+						k, got, n.acknowledged, n.unknown)
 				}
 				unknown += n.unknown
 			}

@@ -106,8 +106,10 @@ func TestFastRepliesWaitForEarlierSlowReply(t *testing.T) {
 			slow, remoteKey, localKey := keyAt(slowNode, 1), keyAt(slowNode+3, 2), keyAt(3, 3)
 			tc.withLockedShard(slowNode, slowNode, func(waiting func(int)) {
 				c.send(slices.Concat(
-					encodeCommand("SET", slow, "slow"), encodeCommand("SET", remoteKey, "far"), encodeCommand("SET", localKey, "near"),
-					encodeCommand("GET", keyAt(5, 4)), encodeCommand("STRLEN", localKey), encodeCommand("PING"), encodeCommand("GET", slow),
+					encodeCommand("SET", slow, "slow"), encodeCommand("SET", remoteKey, "far"),
+					encodeCommand("SET", localKey, "near"),
+					encodeCommand("GET", keyAt(5, 4)), encodeCommand("STRLEN", localKey), encodeCommand("PING"),
+					encodeCommand("GET", slow),
 				))
 				waiting(1)
 				if err := c.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
@@ -203,7 +205,9 @@ func TestLargeValuesAcrossNodes(t *testing.T) {
 					}
 				}()
 				for j := range 2 {
-					for _, want := range []string{"+OK", fmt.Sprint(":", 5<<20), "$" + strings.Repeat(string(rune('a'+j)), 5<<20)} {
+					for _, want := range []string{
+						"+OK", fmt.Sprint(":", 5<<20), "$" + strings.Repeat(string(rune('a'+j)), 5<<20),
+					} {
 						if got := c.read(); got != want {
 							t.Errorf("got %.20q of %d bytes, want %.20q", got, len(got), want)
 							return
@@ -261,7 +265,9 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 	if got := c.info("cmdstat_lpush"); !strings.Contains(got, "calls=3,") || !strings.HasSuffix(got, "failed_calls=3") {
 		t.Errorf("cmdstat_lpush:%s", got)
 	}
-	for field, want := range map[string]string{"errorstat_WRONGTYPE": "count=3", "errorstat_ERR": "count=1", "total_error_replies": "4"} {
+	for field, want := range map[string]string{
+		"errorstat_WRONGTYPE": "count=3", "errorstat_ERR": "count=1", "total_error_replies": "4",
+	} {
 		if got := c.info(field); got != want {
 			t.Errorf("%s:%s, want %s", field, got, want)
 		}
@@ -273,7 +279,8 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 func TestClientListShowsItsOwnInput(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
 		c := newTestCluster(t, nodes, false).dial(0)
-		if got := c.do("CLIENT", "LIST"); !strings.Contains(got, " qbuf=26 ") || !strings.Contains(got, " cmd=client|list ") {
+		if got := c.do("CLIENT", "LIST"); !strings.Contains(got, " qbuf=26 ") ||
+			!strings.Contains(got, " cmd=client|list ") {
 			t.Errorf("%d nodes: %s", nodes, got)
 		}
 	}
@@ -369,8 +376,10 @@ func TestRejectedCallRepliesInOrder(t *testing.T) {
 		c := newTestCluster(t, 3, portable).dial(0)
 		keys := strings.Join([]string{keyAt(0, 1), keyAt(1, 1), keyAt(2, 1)}, " ")
 		const refused = "-ERR BITOP NOT must be called with a single source key."
-		c.expect("BITOP NOT "+keys, refused, "PING", "+PONG", "BITOP NOT "+keys, refused, "MULTI", "+OK", "DISCARD", "+OK",
-			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyAt(0, 1), "nil", "BITOP NOT "+keys, refused, "GET "+keyAt(1, 1), "nil")
+		c.expect("BITOP NOT "+keys, refused, "PING", "+PONG", "BITOP NOT "+keys, refused, "MULTI", "+OK", "DISCARD",
+			"+OK",
+			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyAt(0, 1), "nil", "BITOP NOT "+keys, refused,
+			"GET "+keyAt(1, 1), "nil")
 		c.send(slices.Concat(encodeCommand(strings.Fields("BITOP NOT "+keys)...), []byte("*x\r\n")))
 		if got := c.read(); got != refused {
 			t.Errorf("got %q as the reply before a protocol error", got)

@@ -12,7 +12,9 @@ import (
 // After a push wakes a client that is blocked in BLMOVE, the pusher's next command sees the element at its destination.
 func TestWokenClientsAreServedFirst(t *testing.T) {
 	slowtest.Skip(t)
-	eachDriver(t, func(t *testing.T, portable bool) { checkWokenClientsServedFirst(newTestCluster(t, 1, portable), 100) })
+	eachDriver(t, func(t *testing.T, portable bool) {
+		checkWokenClientsServedFirst(newTestCluster(t, 1, portable), 100)
+	})
 }
 
 func checkWokenClientsServedFirst(tc *testCluster, rounds int) {

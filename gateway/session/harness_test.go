@@ -42,7 +42,8 @@ func newTestCluster(t testing.TB, n int, portable bool) *testCluster {
 func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *testCluster {
 	t.Helper()
 	tc := &testCluster{t: t, stopped: make([]bool, n), topo: &topology.Topology{
-		Slots: topology.EvenSlots(testShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
+		Slots: topology.EvenSlots(testShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4),
+		ClusterName: "test",
 		Assignments: make([]topology.Assignment, testShards),
 	}}
 	for i := range tc.topo.Assignments {
@@ -54,7 +55,8 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 			t.Fatal(err)
 		}
 		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, testShards, l, slog.New(slog.DiscardHandler), portable
+		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable =
+			0, testShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // enables prefetching even with few keys
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		g, err := server.Start(cfg)
@@ -64,7 +66,8 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 		t.Cleanup(func() { tc.stop(i) })
 		tc.nodes = append(tc.nodes, g)
 		tc.topo.Members = append(tc.topo.Members, topology.Member{
-			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1),
+			ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}

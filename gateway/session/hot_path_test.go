@@ -56,7 +56,9 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		shard.Unlock()
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
-	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000}})
+	server.Limits.Store(&session.Limits{
+		Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000},
+	})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
@@ -92,7 +94,8 @@ var hotRequests = []struct {
 	{"MSET", encode("MSET a 1 b 2 c 3 d 4"), "+OK\r\n"},
 	{"MGET", encode("MGET a b c d"), "*4\r\n$1\r\n1\r\n$1\r\n2\r\n"},
 	{
-		"EXEC", encode("MULTI") + encode("SET a 1") + encode("INCR n") + encode("GET b") + encode("SET c 3") + encode("EXEC"),
+		"EXEC", encode("MULTI") + encode("SET a 1") + encode("INCR n") + encode("GET b") + encode("SET c 3") +
+			encode("EXEC"),
 		"+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*4\r\n+OK\r\n:",
 	},
 }

@@ -122,12 +122,14 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 	info, err := s.Server.Table.Resolve(args)
 	if err != "" || s.Debugger != nil ||
 		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.pending() ||
-		r.len() >= maxInFlight || r.earlyBytes+len(r.immediate.Buf) >= maxEarlyBytes || f.topo != s.Server.Env.Topology.Load() {
+		r.len() >= maxInFlight || r.earlyBytes+len(r.immediate.Buf) >= maxEarlyBytes ||
+		f.topo != s.Server.Env.Topology.Load() {
 		return false
 	}
 	if f.anyKey {
 		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()}
-		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) && (info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]))
+		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) &&
+			(info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]))
 	}
 	// DBSIZE must see all earlier commands and no later ones.
 	if f.keyspaceReads > 0 || info.Route == command.RouteBroadcast {
@@ -137,7 +139,8 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 	case command.RouteSingle:
 		return f.sagas == 0 || !f.keys.mayContain(args[info.KeyPos])
 	case command.RouteSaga:
-		if info.Flags&command.Blocking != 0 || s.w.tooManyCalls(info) || s.Server.Env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
+		if info.Flags&command.Blocking != 0 || s.w.tooManyCalls(info) ||
+			s.Server.Env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
 			return false
 		}
 		keys := s.w.keysOf(info, args)

@@ -21,12 +21,16 @@ func largeCommands(key func(i int) string, i int) (commands [][]string, replies 
 		{"SET", k, b}, {"+OK"}, {"GETSET", k, a}, {"$" + b}, {"APPEND", k, b}, {":333000"}, {"GET", k}, {"$" + a + b},
 		{"SET", k, a, "EX", "1000"}, {"+OK"}, {"SETRANGE", k, "1", b}, {":300001"}, {"GET", k}, {"$" + a[:1] + b},
 		{"SET", k, a, "NX"}, {"nil"}, {"SET", k, a, "WRONG"}, {"-ERR syntax error"}, {"SETEX", k, "1000", b}, {"+OK"},
-		{"MSET", k, a, l, b}, {"+OK"}, {"MGET", k, l}, {"*[$" + a + " $" + b + "]"}, {"RENAME", k, l}, {"+OK"}, {"GET", l}, {"$" + a},
-		{"HSET", k, "f", a, "g", b}, {":2"}, {"HGET", k, "g"}, {"$" + b}, {"HSET", k, "g", a}, {":0"}, {"HGET", k, "g"}, {"$" + a},
-		{"DEL", k, l}, {":2"}, {"RPUSH", k, a, b, "c"}, {":3"}, {"LRANGE", k, "0", "-1"}, {"*[$" + a + " $" + b + " $c]"},
+		{"MSET", k, a, l, b}, {"+OK"}, {"MGET", k, l}, {"*[$" + a + " $" + b + "]"}, {"RENAME", k, l}, {"+OK"},
+		{"GET", l}, {"$" + a},
+		{"HSET", k, "f", a, "g", b}, {":2"}, {"HGET", k, "g"}, {"$" + b}, {"HSET", k, "g", a}, {":0"}, {"HGET", k, "g"},
+		{"$" + a},
+		{"DEL", k, l}, {":2"}, {"RPUSH", k, a, b, "c"}, {":3"}, {"LRANGE", k, "0", "-1"},
+		{"*[$" + a + " $" + b + " $c]"},
 		{"MULTI"}, {"+OK"}, {"SET", l, b}, {"+QUEUED"}, {"APPEND", l, a}, {"+QUEUED"}, {"EXEC"}, {"*[+OK :333000]"},
 		{"GET", l}, {"$" + b + a}, {"SETBIT", l, "0", "1"}, {":0"}, {"GETRANGE", l, "1", "-1"}, {"$" + (b + a)[1:]},
-		{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", l, b}, {"+OK"}, {"GET", l}, {"$" + b}, {"DEL", k, l}, {":2"},
+		{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", l, b}, {"+OK"}, {"GET", l}, {"$" + b},
+		{"DEL", k, l}, {":2"},
 	} {
 		if len(commands) == len(replies) {
 			commands = append(commands, c)
@@ -62,11 +66,14 @@ func TestLargeArgs(t *testing.T) {
 			}()
 			for j, want := range replies {
 				if got := c.read(); got != want {
-					t.Fatalf("%.40q: got %.60q (%d bytes), want %.60q (%d bytes)", commands[j], got, len(got), want, len(want))
+					t.Fatalf("%.40q: got %.60q (%d bytes), want %.60q (%d bytes)",
+						commands[j], got, len(got), want, len(want))
 				}
 			}
 		}
-		tc.await("all large arguments to be complete", func() bool { return tc.nodes[0].Server.Stats.Arriving.Load() == 0 })
+		tc.await("all large arguments to be complete", func() bool {
+			return tc.nodes[0].Server.Stats.Arriving.Load() == 0
+		})
 	})
 }
 
@@ -80,7 +87,8 @@ func TestPartialLargeArg(t *testing.T) {
 		var clients []*rawClient
 		for i := range 40 {
 			c := tc.dial(0)
-			c.send(fmt.Appendf(encodeCommand("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s", announced, dbSizeRequest(i, sent)))
+			c.send(fmt.Appendf(encodeCommand("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s",
+				announced, dbSizeRequest(i, sent)))
 			c.read()
 			clients = append(clients, c)
 		}

@@ -110,7 +110,8 @@ func (s *Session) Invalidate(inv Invalidation) {
 	t := &s.poster.invalidations
 	t.mu.Lock()
 	if t.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || t.keys > maxPendingInvalidations {
-		inv.Redirected = inv.Redirected || slices.ContainsFunc(t.list, func(s Invalidation) bool { return s.Redirected })
+		inv.Redirected = inv.Redirected ||
+			slices.ContainsFunc(t.list, func(s Invalidation) bool { return s.Redirected })
 		t.list, t.keys, inv.Keys, inv.BrokenRedirect = t.list[:0], 0, nil, 0
 	}
 	t.list = append(t.list, inv)
@@ -128,7 +129,8 @@ func (s *Session) Invalidate(inv Invalidation) {
 // flushInvalidations writes the queued invalidations. If they cannot be ordered after a reply that the client is
 // waiting for, it does nothing, and endIteration writes them after that reply.
 func (s *Session) flushInvalidations() {
-	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) || r.len() == 0 && s.Conn.Paused() && !s.isParked() {
+	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) ||
+		r.len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}
 	t := &s.poster.invalidations

@@ -49,14 +49,18 @@ const (
 	errOOM                    = reply.ErrOOM
 	errNoReplicas reply.Error = "NOREPLICAS Not enough good replicas to write."
 	errDiskFull   reply.Error = "MISCONF Errors writing to the AOF file: No space left on device"
-	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +
-		"Commands that may modify the data set are disabled, because this instance is configured to report errors during writes " +
-		"if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error."
+	errCannotSave reply.Error = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to " +
+		"persist to disk. " +
+		"Commands that may modify the data set are disabled, because this instance is configured to report errors " +
+		"during writes " +
+		"if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details " +
+		"about the RDB error."
 )
 
 // hasRestrictions reports whether any limit is in effect that commands must be checked against.
 func (l *Limits) hasRestrictions() bool {
-	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil || l.FullShards != nil
+	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil ||
+		l.FullShards != nil
 }
 
 // SetDiskFull records whether the disk that holds the node's log is full. While it is, writes are rejected before they
@@ -153,7 +157,8 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	for _, k := range keys {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
 		switch primary := env.Shards[index].RemotePrimary(); {
-		case primary == 0 && s.router.outOfMemory, primary != 0 && !checkedByPrimary && fullPeers.nodes[primary].Load() >= now:
+		case primary == 0 && s.router.outOfMemory,
+			primary != 0 && !checkedByPrimary && fullPeers.nodes[primary].Load() >= now:
 			return errOOM
 		case !checkedByPrimary && slices.Contains(fullShards, index):
 			return reply.ErrShardFull

@@ -40,7 +40,9 @@ type MemoryStats struct {
 
 // Overhead returns the node's overhead. It may be called from any goroutine.
 func (srv *Server) Overhead() Overhead {
-	o := Overhead{Clients: srv.clientBytes(), Backlog: srv.Memory.Backlog.Load(), Transit: srv.Env.Memory.Transit.Load()}
+	o := Overhead{
+		Clients: srv.clientBytes(), Backlog: srv.Memory.Backlog.Load(), Transit: srv.Env.Memory.Transit.Load(),
+	}
 	if scripts := srv.Env.Scripts; scripts != nil {
 		o.Scripts = int64(scripts.Stats().Bytes + scripts.Functions().Bytes())
 	}

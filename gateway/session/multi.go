@@ -122,7 +122,8 @@ func exec(s *Session, r *LocalCall) {
 	watches, db := t.watches, s.DB
 	t.watches = nil
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, OnSelect: t.setDB}
+	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
+		Watches: watches, OnSelect: t.setDB}
 	later := t.postpone(q.commands)
 	t.recordCommands(q.commands)
 	if len(watches) == 0 && len(later) == 0 {

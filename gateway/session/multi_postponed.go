@@ -32,7 +32,8 @@ func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
 	mustPostpone := func(q saga.Queued) bool {
-		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Async)
+		return q.Cmd.Route == command.RouteLocal &&
+			(q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Async)
 	}
 	if s.Server.Cluster == nil && len(s.Server.Peers()) == 0 && !slices.ContainsFunc(queue, mustPostpone) {
 		return nil

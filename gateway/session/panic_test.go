@@ -47,7 +47,8 @@ func TestPanicOfPostedCommand(t *testing.T) {
 			c, bad, good := tc.dial(0), keyAt(at, 1), keyAt(at, 2)
 			tc.trip(at, bad)
 			tc.withLockedShard(at, at, func(waiting func(int)) {
-				c.send(slices.Concat(encodeCommand("GET", bad), encodeCommand("SET", good, "1"), encodeCommand("GET", good), encodeCommand("PING")))
+				c.send(slices.Concat(encodeCommand("GET", bad), encodeCommand("SET", good, "1"),
+					encodeCommand("GET", good), encodeCommand("PING")))
 				waiting(1)
 			})
 			for _, want := range []string{internal, "+OK", "$1", "+PONG"} {
@@ -82,8 +83,10 @@ func TestPanicWithRepliesPending(t *testing.T) {
 		c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
 			c.send(slices.Concat(
-				encodeCommand("SET", remoteKey, "1"), encodeCommand("SET", localKey, "2"), encodeCommand("STUMBLE", keyAt(2, 1)), encodeCommand("GET", localKey),
-				encodeCommand("STUMBLE", keyAt(0, 5), keyAt(2, 1)), encodeCommand("GET", remoteKey), encodeCommand("PING"),
+				encodeCommand("SET", remoteKey, "1"), encodeCommand("SET", localKey, "2"),
+				encodeCommand("STUMBLE", keyAt(2, 1)), encodeCommand("GET", localKey),
+				encodeCommand("STUMBLE", keyAt(0, 5), keyAt(2, 1)), encodeCommand("GET", remoteKey),
+				encodeCommand("PING"),
 			))
 			waiting(1)
 			time.Sleep(10 * time.Millisecond)
@@ -113,7 +116,8 @@ func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 		srv.Clients() // acquires the server's mutex, which publishes the change to new sessions
 		for _, busy := range []bool{true, false} {
 			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
-			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)), encodeCommand("PING"))
+			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)),
+				encodeCommand("PING"))
 			if busy {
 				in = append(encodeCommand("SET", remoteKey, "1"), in...)
 			}

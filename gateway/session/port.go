@@ -43,7 +43,8 @@ func (p *Ports) ConsoleScheme() string {
 
 // SetPorts sets the client ports. Call it before any client connects.
 func (srv *Server) SetPorts(plain, clusterMode int, clusterEnabled bool) {
-	srv.Ports.Plain, srv.Ports.ClusterMode = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}, Port{server: srv, Number: clusterMode, ClusterMode: true}
+	srv.Ports.Plain, srv.Ports.ClusterMode = Port{server: srv, Number: plain, ClusterMode: clusterEnabled},
+		Port{server: srv, Number: clusterMode, ClusterMode: true}
 	srv.Ports.Secure = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}
 }
 

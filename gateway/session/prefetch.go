@@ -64,7 +64,8 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 		return next.args, next.size, nil
 	}
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
-	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil && a.addKey(s.Server.Env, s.DB, args) {
+	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil &&
+		a.addKey(s.Server.Env, s.DB, args) {
 		a.parse(s, in[n:])
 		s.router.unlockShard()
 		a.keys.Fetch()

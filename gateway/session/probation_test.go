@@ -28,7 +28,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	}{
 		{"cheap read", encodeCommand("LRANGE", lost, "0", "-1"), []string{"*[]"}},
 		{"expensive read", hmget, []string{refused}},
-		{"expensive saga", slices.Concat(encodeCommand("MULTI"), hmget, encodeCommand("EXEC")), []string{"+OK", "+QUEUED", refused}},
+		{"expensive saga", slices.Concat(encodeCommand("MULTI"), hmget, encodeCommand("EXEC")),
+			[]string{"+OK", "+QUEUED", refused}},
 		{"cheap saga", encodeCommand("MGET", lost, localKey), []string{"*[nil nil]"}},
 	}
 	var clients []*rawClient
@@ -45,7 +46,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	})
 	<-stopped
 	tc.change(func(d *topology.Topology) {
-		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
+		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID =
+			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {
 				p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true

@@ -138,7 +138,8 @@ func (s *Session) handleCommand(args [][]byte) {
 
 const (
 	errNotInMulti      reply.Error = "ERR Command not allowed inside a transaction"
-	errDebugNotAllowed reply.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", " +
+	errDebugNotAllowed reply.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to " +
+		"\"local\", " +
 		"you can run it from a local connection, otherwise you need to set this option in the configuration file, " +
 		"and then restart the server."
 )

@@ -142,7 +142,9 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 
 // Query asks the given nodes for their part of a command. It calls then exactly once, on any goroutine, as soon as all
 // nodes have responded, enough returns true for a response, or queryTimeout has elapsed. enough may be nil.
-func (srv *Server) Query(to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies)) {
+func (srv *Server) Query(
+	to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies),
+) {
 	if len(to) == 0 {
 		then(nil)
 		return
@@ -248,7 +250,9 @@ func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies
 }
 
 // QueryNodes is like QueryPeers, but queries the given nodes with the given arguments.
-func (r *LocalCall) QueryNodes(s *Session, to []topology.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies)) {
+func (r *LocalCall) QueryNodes(
+	s *Session, to []topology.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies),
+) {
 	if len(to) == 0 || r.Tx != nil {
 		then(r, nil)
 		return
@@ -261,7 +265,9 @@ func (r *LocalCall) QueryNodes(s *Session, to []topology.MemberNumber, args [][]
 
 // QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
 // elapsed.
-func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerReplies) bool, then func(r *LocalCall, a PeerReplies)) {
+func (r *LocalCall) QueryUntil(
+	s *Session, args [][]byte, satisfied func(a PeerReplies) bool, then func(r *LocalCall, a PeerReplies),
+) {
 	to := s.Server.Peers()
 	cmd, owned := r.Cmd, argbuf.Clone(args)
 	deadline := time.Now().Add(queryTimeout)
@@ -285,7 +291,9 @@ func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerR
 // session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts must not use
 // Async; see transaction.postpone.
 func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *LocalCall, v any)) {
-	owned := &LocalCall{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done}
+	owned := &LocalCall{
+		Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done,
+	}
 	if owned.done == nil {
 		owned.done = s.replyAndResume
 	}

@@ -69,7 +69,9 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 	} {
 		called := 0
 		var got PeerReplies
-		g := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) { called, got = called+1, a })
+		g := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) {
+			called, got = called+1, a
+		})
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d responses", c.name, called, i)
@@ -84,7 +86,8 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 }
 
 func TestSkipValue(t *testing.T) {
-	for _, v := range []string{"+OK\r\n", "$-1\r\n", "*-1\r\n", "_\r\n", "*2\r\n*1\r\n$1\r\na\r\n:1\r\n", "%1\r\n+a\r\n*0\r\n", "=5\r\ntxt:a\r\n"} {
+	for _, v := range []string{"+OK\r\n", "$-1\r\n", "*-1\r\n", "_\r\n", "*2\r\n*1\r\n$1\r\na\r\n:1\r\n",
+		"%1\r\n+a\r\n*0\r\n", "=5\r\ntxt:a\r\n"} {
 		if got := skipValue([]byte(v + ":7\r\n")); string(got) != ":7\r\n" {
 			t.Errorf("after skipping %q, the rest is %q", v, got)
 		}

@@ -157,7 +157,8 @@ const (
 	errMasterDown  reply.Error = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	errStaleScript reply.Error = "ERR Can not execute the command on a stale replica"
 	errImporting   reply.Error = "LOADING Redis is loading the dataset in memory"
-	errDemoted     reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+	errDemoted     reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> " +
+		"replica?)"
 )
 
 // writesForbidden reports whether the session must not write because the cluster is importing from an upstream server.
@@ -169,7 +170,8 @@ func (s *Session) writesForbidden() bool {
 // upstreamDown reports whether the session must not read because the upstream link is down and the data may be stale.
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings
-	return l.Upstream != nil && !l.ServeStale && l.Upstream.EffectiveState(s.Server) != UpstreamUp && !s.Link.Is(RoleUpstream)
+	return l.Upstream != nil && !l.ServeStale && l.Upstream.EffectiveState(s.Server) != UpstreamUp &&
+		!s.Link.Is(RoleUpstream)
 }
 
 // checkImport returns an error if the session must not run the command during an import, and "" otherwise.
@@ -183,7 +185,8 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 		return errReadOnly
 	case s.upstreamDown() && flags&command.Stale == 0:
 		return errMasterDown
-	case l.Upstream.State == UpstreamLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
+	case l.Upstream.State == UpstreamLoading &&
+		(len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
 		return errImporting
 	}
 	return ""

@@ -23,8 +23,10 @@ func (s *Session) rejectHTTP(in []byte) {
 	text := "This port is for Redis clients. The web console is disabled on this node; enable it with --console-port.\n"
 	if port := s.Server.Ports.Console.Load(); port != 0 {
 		host, _, _ := net.SplitHostPort(s.Conn.Local) // browsers always connect over TCP
-		text = "This port is for Redis clients. The web console is at " + s.Server.Ports.ConsoleScheme() + net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
+		text = "This port is for Redis clients. The web console is at " + s.Server.Ports.ConsoleScheme() +
+			net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
 	}
-	w.Buf = fmt.Appendf(w.Buf[:0], "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
+	w.Buf = fmt.Appendf(w.Buf[:0], "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n"+
+		"Connection: close\r\n\r\n%s", len(text), text)
 	s.Conn.CloseAfterReply()
 }

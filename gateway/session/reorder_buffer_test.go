@@ -104,7 +104,9 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 			l.checkIdle(t)
 		}
 		for _, list := range memory.lists {
-			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool { return !reflect.ValueOf(a).IsZero() }) {
+			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool {
+				return !reflect.ValueOf(a).IsZero()
+			}) {
 				t.Errorf("a pooled list was not cleared: %v", list[:cap(list)])
 			}
 		}
@@ -114,7 +116,8 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 // checkIdle checks that a buffer without pending replies retains no state or memory.
 func (l *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
 	if l.reorderBuffer.len() != 0 || l.earlyBytes != 0 || l.immediateMoved != 0 || len(l.immediate.Buf) != 0 {
-		t.Errorf("an idle buffer has %d pending replies, %d early bytes, %d moved bytes and %d immediate bytes", l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
+		t.Errorf("an idle buffer has %d pending replies, %d early bytes, %d moved bytes and %d immediate bytes",
+			l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
 	}
 	if l.pending != nil || l.immediate.Buf != nil || l.stash != nil || l.ready != nil {
 		t.Errorf("an idle buffer retains memory")
@@ -208,7 +211,8 @@ func TestReorderPoolsAreBounded(t *testing.T) {
 		memory.putList(make([]pendingReply, 0, maxReusedPending+1))
 		memory.putKeySet(keySet{bits: new([keySetWords]uint64)})
 	}
-	if len(memory.buffers) != maxFreeListItems || len(memory.lists) != maxFreeListItems || len(memory.keys) != maxFreeListItems {
+	if len(memory.buffers) != maxFreeListItems || len(memory.lists) != maxFreeListItems ||
+		len(memory.keys) != maxFreeListItems {
 		t.Errorf("%d buffers, %d lists, %d sets", len(memory.buffers), len(memory.lists), len(memory.keys))
 	}
 	for _, b := range memory.buffers {

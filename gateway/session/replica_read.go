@@ -18,7 +18,9 @@ func (s *Session) readFromReplica(c keyCommand) bool {
 	}
 	env := s.Server.Env
 	return replicas.ViewReplica(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
-		s.w.req = engine.Request{Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: s.Replies.out(), Now: s.w.clock()}
+		s.w.req = engine.Request{
+			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: s.Replies.out(), Now: s.w.clock(),
+		}
 		return env.ReadFromReplica(ks, &s.w.req)
 	})
 }

@@ -81,7 +81,8 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 			if bytes.ContainsAny(code, "\r\n") {
 				return errMalformedScriptCalls
 			}
-			c := saga.ScriptCall{Cmd: srv.Table.ByNumber(number), Failed: outcome&scriptCallFailed != 0, Rejected: outcome&scriptCallRejected != 0}
+			c := saga.ScriptCall{Cmd: srv.Table.ByNumber(number), Failed: outcome&scriptCallFailed != 0,
+				Rejected: outcome&scriptCallRejected != 0}
 			if size > 0 {
 				c.Error = append(append([]byte{'-'}, code...), "\r\n"...)
 			}

@@ -400,7 +400,10 @@ func (srv *Server) fencedAt(now time.Time) bool {
 
 const (
 	errMaxClients reply.Error = "ERR max number of clients reached"
-	errProtected  reply.Error = "DENIED This node is in protected mode: it listens on a non-loopback address and has no password, so it accepts only loopback clients. Set a password (--requirepass, or CONFIG SET requirepass from the node's own machine), bind to the loopback interface, or, if the network is trusted, run CONFIG SET protected-mode no."
+	errProtected  reply.Error = "DENIED This node is in protected mode: it listens on a non-loopback address and has " +
+		"no password, so it accepts only loopback clients. Set a password (--requirepass, or CONFIG SET requirepass " +
+		"from the node's own machine), bind to the loopback interface, or, if the network is trusted, run CONFIG SET " +
+		"protected-mode no."
 )
 
 func (srv *Server) removeSession(s *Session) {

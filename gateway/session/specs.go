@@ -22,9 +22,10 @@ var multiSpec = command.Spec{
 	Summary:    "Starts a transaction",
 	Complexity: "O(1)",
 	Arity:      1,
-	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
-	ACL:        command.CatTransaction,
-	Route:      command.RouteLocal,
+	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy |
+		command.Immediate,
+	ACL:   command.CatTransaction,
+	Route: command.RouteLocal,
 }
 
 var execSpec = command.Spec{
@@ -48,9 +49,10 @@ var discardSpec = command.Spec{
 	Summary:    "Discards the commands queued since MULTI",
 	Complexity: "O(N), where N is the number of queued commands",
 	Arity:      1,
-	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
-	ACL:        command.CatTransaction,
-	Route:      command.RouteLocal,
+	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy |
+		command.Immediate,
+	ACL:   command.CatTransaction,
+	Route: command.RouteLocal,
 }
 
 var watchSpec = command.Spec{
@@ -61,8 +63,9 @@ var watchSpec = command.Spec{
 	Summary:    "Makes the next EXEC fail if any of the keys is modified first",
 	Complexity: "O(1) a key",
 	Arity:      -2,
-	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
-	ACL:        command.CatTransaction,
+	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy |
+		command.Immediate,
+	ACL: command.CatTransaction,
 	Keys: []command.KeySpec{
 		{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 	},

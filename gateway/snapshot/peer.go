@@ -93,12 +93,15 @@ func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error)
 	return responses, cmp.Or(context.Cause(ctx), s.checkUnmoved(), cmp.Or(errs...))
 }
 
-func (s *Sources) requestOne(ctx context.Context, node topology.MemberNumber, req request) (response []byte, err error) {
+func (s *Sources) requestOne(
+	ctx context.Context, node topology.MemberNumber, req request,
+) (response []byte, err error) {
 	for ; ; req = reqMore {
 		var chunk []byte
 		if node == s.topo.Self {
 			chunk = s.x.handleRequest(req, s.name)
-		} else if chunk, err = peer.QueryAndWait(ctx, s.x.srv.PeerNet, node, topic, append([]byte{byte(req)}, s.name...)); err != nil {
+		} else if chunk, err = peer.QueryAndWait(ctx, s.x.srv.PeerNet, node, topic,
+			append([]byte{byte(req)}, s.name...)); err != nil {
 			return nil, err
 		}
 		if len(chunk) == 0 {

@@ -27,7 +27,8 @@ const (
 
 var (
 	errClosed         = errors.New("the node has closed its part of the snapshot")
-	errTooManySources = fmt.Errorf("a cluster supports at most %d concurrent downstream servers and snapshots", maxSources)
+	errTooManySources = fmt.Errorf("a cluster supports at most %d concurrent downstream servers and snapshots",
+		maxSources)
 )
 
 // source is a node's part in a snapshot, and in the stream that follows it.

@@ -18,7 +18,9 @@ type seriesJSON struct {
 
 // MarshalJSON implements json.Marshaler.
 func (s Series) MarshalJSON() ([]byte, error) {
-	out := seriesJSON{Step: s.Step, From: s.From, Values: map[string][]float32{}, Latency: make([][]uint32, len(s.Samples))}
+	out := seriesJSON{
+		Step: s.Step, From: s.From, Values: map[string][]float32{}, Latency: make([][]uint32, len(s.Samples)),
+	}
 	for v, name := range MetricNames {
 		list := make([]float32, len(s.Samples))
 		for i := range s.Samples {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// LatencyHistogram counts calls by latency, measured from the start of a command until its reply is available. It has four
-// buckets per power of two, from a microsecond to about half a minute, so quantiles are accurate to about 10%.
+// LatencyHistogram counts calls by latency, measured from the start of a command until its reply is available. It has
+// four buckets per power of two, from a microsecond to about half a minute, so quantiles are accurate to about 10%.
 type LatencyHistogram [histogramBuckets]uint64
 
 const (

@@ -19,7 +19,8 @@ func TestLatencyHistogram(t *testing.T) {
 			took := time.Duration(times[i])
 			b := bucketIndex(took)
 			if took >= LatencyBucketBound(b) || b > 0 && took < LatencyBucketBound(b-1) {
-				t.Fatalf("%v is in bucket %d, which covers %v to %v", took, b, LatencyBucketBound(b-1), LatencyBucketBound(b))
+				t.Fatalf("%v is in bucket %d, which covers %v to %v",
+					took, b, LatencyBucketBound(b-1), LatencyBucketBound(b))
 			}
 			h[b]++
 		}

@@ -35,7 +35,8 @@ type Vitals struct {
 	Panics          uint64  `json:"panics"`        // recovered panics
 	LargestKey      KeySize `json:"largest_key"`   // from a survey in the last few minutes
 	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
-	KeyTime         float64 `json:"key_time"`      // seconds per second spent in commands on keys; the total for Node.HotKeys
+	// Seconds per second spent in commands on keys; the total for Node.HotKeys.
+	KeyTime float64 `json:"key_time"`
 
 	Memory MemoryVitals `json:"memory"`
 

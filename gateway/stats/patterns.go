@@ -107,7 +107,9 @@ func (p *Patterns) List() []Pattern {
 	for _, k := range p.all {
 		list = append(list, *k)
 	}
-	slices.SortFunc(list, func(a, b Pattern) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(list, func(a, b Pattern) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
+	})
 	if len(list) > maxReportedPatterns {
 		rest := Pattern{Name: OtherPatterns}
 		for i := range list[maxReportedPatterns:] {

@@ -113,11 +113,12 @@ const (
 // secretArgs maps a command name to the keywords that precede secrets, and each keyword to the number of secret
 // arguments that follow it.
 var secretArgs = map[string]map[string]int{
-	"acl|setuser":   {"setuser": math.MaxInt},
-	"auth":          {"auth": 2},
-	"hello":         {"auth": 2},
-	"migrate":       {"auth": 1, "auth2": 2},
-	"config|set":    {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
+	"acl|setuser": {"setuser": math.MaxInt},
+	"auth":        {"auth": 2},
+	"hello":       {"auth": 2},
+	"migrate":     {"auth": 1, "auth2": 2},
+	"config|set": {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1,
+		"tls-client-key-file-pass": 1},
 	"troupe|import": {"inspect": 1, "start": 1, "data": 1},
 }
 
@@ -130,7 +131,8 @@ func AppendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbu
 			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
 		case len(arg) > maxLoggedArgBytes:
 			var more [32]byte
-			to = to.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(arg)-maxLoggedArgBytes), 10), []byte(" more bytes)"))
+			to = to.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(more[:0], "... ("...),
+				int64(len(arg)-maxLoggedArgBytes), 10), []byte(" more bytes)"))
 		default:
 			to = to.Add(arg)
 		}

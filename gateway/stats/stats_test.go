@@ -18,7 +18,8 @@ func TestBucketBounds(t *testing.T) {
 		d := time.Duration(rapid.Int64Range(1000, int64(20*time.Second)).Draw(t, "d"))
 		bucket := BucketOf(d)
 		// Bucketing has a resolution of one microsecond.
-		if low := d.Truncate(time.Microsecond); low >= BucketUpperBound(bucket) || bucket > 0 && d+time.Microsecond < BucketUpperBound(bucket-1) {
+		if low := d.Truncate(time.Microsecond); low >= BucketUpperBound(bucket) ||
+			bucket > 0 && d+time.Microsecond < BucketUpperBound(bucket-1) {
 			t.Fatalf("%v is in bucket %d, whose upper bound is %v", d, bucket, BucketUpperBound(bucket))
 		}
 	})
@@ -53,7 +54,8 @@ func TestHistory(t *testing.T) {
 			h.Add(second, &m)
 		}
 		s := h.Since(0, 0)
-		if last := s.From + int64(len(s.Samples)) - 1; last != second || int64(len(s.Samples)) > Resolutions[0].Moments {
+		if last := s.From + int64(len(s.Samples)) - 1; last != second ||
+			int64(len(s.Samples)) > Resolutions[0].Moments {
 			t.Fatalf("%d samples end at %d, want %d", len(s.Samples), last, second)
 		}
 		for i := range s.Samples {
@@ -122,7 +124,9 @@ func TestPatterns(t *testing.T) {
 	p.Add([]byte("config"), 7, false)
 	p.Add([]byte("a:b:c:d:e:f"), 5, false)
 	p.Add([]byte("mail:ada@example.org"), 3, true)
-	want := []Pattern{{"user:*:cart", 3000, 30_000, 1500}, {"config", 1, 7, 0}, {"a:b:c:*", 1, 5, 0}, {"mail:*", 1, 3, 1}}
+	want := []Pattern{
+		{"user:*:cart", 3000, 30_000, 1500}, {"config", 1, 7, 0}, {"a:b:c:*", 1, 5, 0}, {"mail:*", 1, 3, 1},
+	}
 	if got := p.List(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v", got)
 	}
@@ -184,10 +188,12 @@ func TestTrend(t *testing.T) {
 	if got := until(300); got.Baseline != nil || got.Growth != 0 {
 		t.Errorf("after five minutes: %+v", got)
 	}
-	if got := until(43200 + 240); got.Baseline.Daily || got.Baseline.Commands != (Range{100, 100}) || got.Growth < 0.9 || got.Growth > 1.1 {
+	if got := until(43200 + 240); got.Baseline.Daily || got.Baseline.Commands != (Range{100, 100}) ||
+		got.Growth < 0.9 || got.Growth > 1.1 {
 		t.Errorf("on the first day: %+v, %+v", got, got.Baseline)
 	}
-	if u := until(86400 + 43200 + 240).Baseline; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 || u.P99[1] > 1.5 {
+	if u := until(86400 + 43200 + 240).Baseline; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 ||
+		u.P99[1] > 1.5 {
 		t.Errorf("on the second day: %+v", u)
 	}
 }

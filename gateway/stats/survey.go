@@ -79,7 +79,8 @@ func (s *Surveyor) scan(env *saga.Env) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last.At, s.last.Patterns, s.last.Largest, s.running = time.Now().UnixMilli(), found.names.List(), found.largest, false
+	s.last.At, s.last.Patterns, s.last.Largest, s.running =
+		time.Now().UnixMilli(), found.names.List(), found.largest, false
 }
 
 // surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the

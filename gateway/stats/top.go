@@ -118,6 +118,8 @@ func SumKeys(keys []HotKey, busy float64) []HotKey {
 		sum.Calls += k.Calls
 		sum.Fraction = sum.Busy / max(busy, sum.Busy, 1e-9)
 	}
-	slices.SortFunc(list, func(a, b HotKey) int { return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(list, func(a, b HotKey) int {
+		return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name))
+	})
 	return list
 }

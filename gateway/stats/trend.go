@@ -79,7 +79,8 @@ func p99(m *Sample) float64 {
 // baseline computes the baseline from the per-minute window. now is in minutes since the Unix epoch.
 func (s *window) baseline(now int64) *Baseline {
 	var comparable []Sample
-	for then := now - minutesPerDay; then+baselineRadiusMinutes > s.first && now-then <= Resolutions[2].Moments; then -= minutesPerDay {
+	for then := now - minutesPerDay; then+baselineRadiusMinutes > s.first &&
+		now-then <= Resolutions[2].Moments; then -= minutesPerDay {
 		comparable = append(comparable, s.between(then-baselineRadiusMinutes, then+baselineRadiusMinutes)...)
 	}
 	daily := len(comparable) >= baselineRadiusMinutes

@@ -78,7 +78,8 @@ func (t Target) tlsOptions() []string {
 // subcommands maps the subcommands of the Redis command TROUPE to their equivalents on the command line.
 var subcommands = map[string]string{
 	"DRAIN": "cluster drain", "REMOVE": "cluster remove", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
-	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import", "ACKNOWLEDGE-LOSS": "cluster acknowledge-loss",
+	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import",
+	"ACKNOWLEDGE-LOSS": "cluster acknowledge-loss",
 }
 
 // Shell returns the command line that sends a Redis command to the target. It prefers troupe's own subcommands to

@@ -100,13 +100,16 @@ const (
 	errOneRedirect reply.Error = "ERR A client can only redirect to a single other client"
 	errNoClient    reply.Error = "ERR The client ID you want redirect to does not exist"
 	errPrefix      reply.Error = "ERR PREFIX option requires BCAST mode to be enabled"
-	errSwitchBcast reply.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."
-	errBcastOpt    reply.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
-	errBothOpt     reply.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	errSwitchOpt   reply.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
-	errCaching     reply.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
-	errCachingYes  reply.Error = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
-	errCachingNo   reply.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
+	errSwitchBcast reply.Error = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +
+		"and then re-enabling it with a different mode."
+	errBcastOpt  reply.Error = "ERR OPTIN and OPTOUT are not compatible with BCAST"
+	errBothOpt   reply.Error = "ERR You can't specify both OPTIN mode and OPTOUT mode"
+	errSwitchOpt reply.Error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
+		"and then re-enabling it with a different mode."
+	errCaching reply.Error = "ERR CLIENT CACHING can be called only when the client is in tracking mode with " +
+		"OPTIN or OPTOUT mode enabled"
+	errCachingYes reply.Error = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+	errCachingNo  reply.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
 // trackerOf returns the tracker of a session's node.
@@ -119,10 +122,12 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
-		r.QueryNodes(s, slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
+		r.QueryNodes(s,
+			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
 			func(r *session.LocalCall, a session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive + ": the redirect target could not be checked"))
+					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive +
+						": the redirect target could not be checked"))
 					return
 				}
 				applyTracking(s, r, mode, a.Sum() > 0)
@@ -279,7 +284,8 @@ func validateMode(prev, mode *session.Tracking) reply.Error {
 }
 
 func errPrefixOverlap(prefix, which, other string) reply.Error {
-	text := "ERR Prefix '" + prefix + "' overlaps with " + which + " prefix '" + other + "'. Prefixes for a single client must not overlap."
+	text := "ERR Prefix '" + prefix + "' overlaps with " + which + " prefix '" + other +
+		"'. Prefixes for a single client must not overlap."
 	return reply.Error(strings.NewReplacer("\r", " ", "\n", " ").Replace(text))
 }
 
@@ -322,7 +328,8 @@ func clientTrackingInfo(s *session.Session, r *session.LocalCall) {
 			name  string
 		}{
 			{t.Broadcast, "bcast"}, {t.OptIn, "optin"}, {t.OptIn && s.Caching, "caching-yes"},
-			{t.OptOut, "optout"}, {t.OptOut && s.Caching, "caching-no"}, {t.NoLoop, "noloop"}, {t.Broken.Load(), "broken_redirect"},
+			{t.OptOut, "optout"}, {t.OptOut && s.Caching, "caching-no"}, {t.NoLoop, "noloop"},
+			{t.Broken.Load(), "broken_redirect"},
 		} {
 			if f.holds {
 				flags = append(flags, f.name)

@@ -41,7 +41,8 @@ func (t *Tracker) ApplyTopology(d *topology.Topology) {
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != topology.Down && t.peers[m.Number] == nil && !d.LacksCommand(m.Number, TrackingSpec.Number) {
+		if m.Number != d.Self && m.State != topology.Down && t.peers[m.Number] == nil &&
+			!d.LacksCommand(m.Number, TrackingSpec.Number) {
 			t.peers[m.Number] = &peerState{number: m.Number, incarnation: m.Incarnation, missedPrefixes: t.version > 0}
 		}
 	}

@@ -16,7 +16,8 @@ const shortCommitLength = 12
 // Line returns the version, with the commit and its date if the build recorded them.
 func Line() string {
 	build, _ := debug.ReadBuildInfo() // nil if there is no build information
-	return fmt.Sprintf("troupe %s (%s), %s %s/%s", Number, describeBuild(build), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("troupe %s (%s), %s %s/%s",
+		Number, describeBuild(build), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // describeBuild describes the source that the program was built from.

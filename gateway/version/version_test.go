@@ -8,11 +8,12 @@ import (
 
 func TestDescribeBuild(t *testing.T) {
 	stamped := func(modified string) *debug.BuildInfo {
-		return &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261130091030-46ddf5e0de9a"}, Settings: []debug.BuildSetting{
-			{Key: "vcs.revision", Value: "46ddf5e0de9a78c568058438dcb4912a774b5c92"},
-			{Key: "vcs.time", Value: "2026-11-30T09:10:30Z"},
-			{Key: "vcs.modified", Value: modified},
-		}}
+		return &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261130091030-46ddf5e0de9a"},
+			Settings: []debug.BuildSetting{
+				{Key: "vcs.revision", Value: "46ddf5e0de9a78c568058438dcb4912a774b5c92"},
+				{Key: "vcs.time", Value: "2026-11-30T09:10:30Z"},
+				{Key: "vcs.modified", Value: modified},
+			}}
 	}
 	for _, c := range []struct {
 		build *debug.BuildInfo

@@ -73,7 +73,8 @@ func (f *Stats) AddReport(report engine.CounterReport) {
 		return
 	}
 	sum := &f.reports[i]
-	sum.Resets, sum.Open, sum.Closed = min(sum.Resets, report.Resets), sum.Open.Plus(report.Open), sum.Closed.Min(report.Closed)
+	sum.Resets, sum.Open, sum.Closed =
+		min(sum.Resets, report.Resets), sum.Open.Plus(report.Open), sum.Closed.Min(report.Closed)
 }
 
 // Clone returns a copy that shares no memory with f.

@@ -24,7 +24,8 @@ func TestList(t *testing.T) {
 			t.Errorf("round %d: %d bytes, want %d", round, l.Size(), size)
 		}
 		for i, args := range kept {
-			if len(args) != 3 || len(args[0]) != 0 || string(args[1]) != fmt.Sprint("key", i) || !bytes.Equal(args[2], bytes.Repeat([]byte{byte(i)}, i*round)) {
+			if len(args) != 3 || len(args[0]) != 0 || string(args[1]) != fmt.Sprint("key", i) ||
+				!bytes.Equal(args[2], bytes.Repeat([]byte{byte(i)}, i*round)) {
 				t.Fatalf("round %d: clone %d is %q", round, i, args)
 			}
 			_ = append(args[1], "overwrites nothing"...)

@@ -67,7 +67,8 @@ func (r *Spec) checkKeys() error {
 			return fmt.Errorf("key spec %d: %w", i, err)
 		}
 		if spec.Begin.Index >= minArgs && spec.Find.Last >= 0 {
-			return fmt.Errorf("key spec %d: begins at index %d, which arity %d does not guarantee", i, spec.Begin.Index, r.Arity)
+			return fmt.Errorf("key spec %d: begins at index %d, which arity %d does not guarantee",
+				i, spec.Begin.Index, r.Arity)
 		}
 	}
 	if _, movable := r.legacy(); movable != (r.Flags&MovableKeys != 0) {

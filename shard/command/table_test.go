@@ -100,7 +100,8 @@ func TestInternalCommandsAreHidden(t *testing.T) {
 	if table.Lookup([]byte(name)) != nil || table.ByFullName([]byte(name)) != nil {
 		t.Error("a client can call an internal command")
 	}
-	if _, refusal := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(refusal), "ERR unknown command") {
+	if _, refusal := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(refusal),
+		"ERR unknown command") {
 		t.Errorf("Resolve returned %q", refusal)
 	}
 	if table.Internal("get") != nil {
@@ -117,7 +118,8 @@ func TestIDsAreDenseAndInOrder(t *testing.T) {
 	first, second := recordedTable(t), recordedTable(t)
 	for id, info := range first.All() {
 		if info.ID != id || first.ByID(id) != info || second.ByID(id).FullName != info.FullName {
-			t.Fatalf("index %d holds %s with ID %d; a second table has %s", id, info.FullName, info.ID, second.ByID(id).FullName)
+			t.Fatalf("index %d holds %s with ID %d; a second table has %s",
+				id, info.FullName, info.ID, second.ByID(id).FullName)
 		}
 	}
 	if first.Len() != 367 {
@@ -163,35 +165,46 @@ func TestKeyPos(t *testing.T) {
 func TestInconsistentSpecsAreRejected(t *testing.T) {
 	key := command.Key1(command.RO)
 	for want, specs := range map[string][]*command.Spec{
-		`command "get": declared twice`:                {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
-		`command "a|b": declared twice`:                {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
-		`command "i": declared twice`:                  {{Name: "i", Arity: 1, Flags: command.Internal}, {Name: "i", Arity: 1, Flags: command.Internal}},
-		"an internal command cannot have subcommands":  {{Name: "i", Arity: -2, Flags: command.Internal, Subs: []*command.Spec{{Name: "b", Arity: 2}}}},
-		`a subcommand has subcommands`:                 {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2, Subs: []*command.Spec{{Name: "c", Arity: 2}}}}}},
-		`has no name`:                                  {{Arity: 1}},
-		"invalid character 'G'":                        {{Name: "Get", Arity: 1}},
-		"invalid character '|'":                        {{Name: "a|b", Arity: 1}},
-		`name is longer than 24 bytes`:                 {{Name: strings.Repeat("x", 25), Arity: 1}},
-		`arity is 0`:                                   {{Name: "get"}},
-		`is both write and readonly`:                   {{Name: "get", Arity: 2, Flags: command.Write | command.ReadOnly}},
+		`command "get": declared twice`: {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
+		`command "a|b": declared twice`: {{Name: "a", Arity: -2,
+			Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
+		`command "i": declared twice`: {{Name: "i", Arity: 1, Flags: command.Internal},
+			{Name: "i", Arity: 1, Flags: command.Internal}},
+		"an internal command cannot have subcommands": {{Name: "i", Arity: -2, Flags: command.Internal,
+			Subs: []*command.Spec{{Name: "b", Arity: 2}}}},
+		`a subcommand has subcommands`: {{Name: "a", Arity: -2,
+			Subs: []*command.Spec{{Name: "b", Arity: 2, Subs: []*command.Spec{{Name: "c", Arity: 2}}}}}},
+		`has no name`:                  {{Arity: 1}},
+		"invalid character 'G'":        {{Name: "Get", Arity: 1}},
+		"invalid character '|'":        {{Name: "a|b", Arity: 1}},
+		`name is longer than 24 bytes`: {{Name: strings.Repeat("x", 25), Arity: 1}},
+		`arity is 0`:                   {{Name: "get"}},
+		`is both write and readonly`: {{Name: "get", Arity: 2,
+			Flags: command.Write | command.ReadOnly}},
 		"requires exactly one key at a fixed position": {{Name: "get", Arity: 2, Route: command.RouteSingle}},
-		"a merge policy requires":                      {{Name: "get", Arity: 2, Keys: key, Route: command.RouteSingle, Merge: command.MergeSum}},
-		"which arity -1 does not guarantee":            {{Name: "get", Arity: -1, Keys: key}},
-		`flag movablekeys is true`:                     {{Name: "get", Arity: 2, Keys: key, Flags: command.MovableKeys}},
+		"a merge policy requires": {{Name: "get", Arity: 2, Keys: key, Route: command.RouteSingle,
+			Merge: command.MergeSum}},
+		"which arity -1 does not guarantee": {{Name: "get", Arity: -1, Keys: key}},
+		`flag movablekeys is true`: {{Name: "get", Arity: 2, Keys: key,
+			Flags: command.MovableKeys}},
 		`flag movablekeys is false`: {{Name: "eval", Arity: -3, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, First: 1, Step: 1}}}}},
 		`has no step`: {{Name: "get", Arity: 2, Keys: []command.KeySpec{{Begin: command.Begin{Index: 1}}}}},
 		"first key precedes the key count": {{Name: "eval", Arity: -3, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 2}, Find: command.Find{ByCount: true, Step: 1}}}}},
-		"either at an index or after a keyword": {{Name: "x", Arity: 2, Keys: []command.KeySpec{{Find: command.Find{Step: 1}}}}},
+		"either at an index or after a keyword": {{Name: "x", Arity: 2,
+			Keys: []command.KeySpec{{Find: command.Find{Step: 1}}}}},
 		"keyword search starts at argument 0": {{Name: "x", Arity: 2, Keys: []command.KeySpec{
 			{Begin: command.Begin{Keyword: "KEYS"}, Find: command.Find{Step: 1}}}}},
 		"a limit requires": {{Name: "x", Arity: 2, Keys: []command.KeySpec{
 			{Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1, Limit: 2}}}}},
-		"there is no key finder":        {{Name: "x", Arity: 2, Flags: command.MovableKeys, Keys: []command.KeySpec{{Access: command.RO}}}},
-		`no name or no type`:            {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a"}}}},
-		`no key spec 1`:                 {{Name: "x", Arity: 2, Keys: key, Args: []command.Arg{{Name: "a", Type: command.ArgKey, KeySpec: 1}}}},
-		"nested arguments do not match": {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a", Type: command.ArgBlock}}}},
+		"there is no key finder": {{Name: "x", Arity: 2, Flags: command.MovableKeys,
+			Keys: []command.KeySpec{{Access: command.RO}}}},
+		`no name or no type`: {{Name: "x", Arity: 2, Args: []command.Arg{{Name: "a"}}}},
+		`no key spec 1`: {{Name: "x", Arity: 2, Keys: key,
+			Args: []command.Arg{{Name: "a", Type: command.ArgKey, KeySpec: 1}}}},
+		"nested arguments do not match": {{Name: "x", Arity: 2,
+			Args: []command.Arg{{Name: "a", Type: command.ArgBlock}}}},
 		`argument "b": no key spec`: {{Name: "x", Arity: 2, Args: []command.Arg{
 			{Name: "a", Type: command.ArgBlock, Args: []command.Arg{{Name: "b", Type: command.ArgKey}}}}}},
 	} {

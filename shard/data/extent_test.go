@@ -10,8 +10,10 @@ func TestExtentSizeClasses(t *testing.T) {
 	last := 0
 	for n := 1; n < 1<<30; n += 1 + n/97 {
 		number, bytes := extentClassOf(n)
-		if again, same := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage || again != number || same != bytes {
-			t.Fatalf("%d bytes: class %d with %d bytes, which maps to class %d with %d bytes", n, number, bytes, again, same)
+		if again, same := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage ||
+			again != number || same != bytes {
+			t.Fatalf("%d bytes: class %d with %d bytes, which maps to class %d with %d bytes",
+				n, number, bytes, again, same)
 		}
 		if number < last {
 			t.Fatalf("class %d follows class %d", number, last)
@@ -116,7 +118,8 @@ func TestValuesShareAnExtent(t *testing.T) {
 	first, second := e.Offer(buf[10:MinExtentSize+10]), e.Offer(buf[2*MinExtentSize:3*MinExtentSize])
 	a, b := NewArena(), NewArena()
 	want := string(first)
-	r1, r2, r3 := a.AllocVal(0, []byte("1"), first, 0), a.AllocVal(0, []byte("2"), second, 5), b.AllocVal(0, []byte("3"), first, 0)
+	r1, r2, r3 := a.AllocVal(0, []byte("1"), first, 0), a.AllocVal(0, []byte("2"), second, 5),
+		b.AllocVal(0, []byte("3"), first, 0)
 	e.Withdraw()
 	a.Free(r2)
 	if string(a.Val(r1)) != want || string(b.Val(r3)) != want {

@@ -16,7 +16,8 @@ func (p *pagePool) checkLists(t *testing.T) (inUse, sparse, idle int) {
 		for i, b := range list {
 			n := b.inUse()
 			if b.rank() != rank || b.listIndex != i {
-				t.Fatalf("block of rank %d is at index %d of list %d but records index %d", b.rank(), i, rank, b.listIndex)
+				t.Fatalf("block of rank %d is at index %d of list %d but records index %d",
+					b.rank(), i, rank, b.listIndex)
 			}
 			inUse += n
 			if b.sparse {

@@ -131,7 +131,8 @@ func (a *Arena) ValWithCap(r Ref) []byte {
 		return val
 	}
 	end := unsafe.Add(a.ptr(r), a.Bytes(r))
-	return unsafe.Slice(unsafe.SliceData(val), int(uintptr(end)-uintptr(unsafe.Pointer(unsafe.SliceData(val)))))[:len(val)]
+	return unsafe.Slice(unsafe.SliceData(val),
+		int(uintptr(end)-uintptr(unsafe.Pointer(unsafe.SliceData(val)))))[:len(val)]
 }
 
 // Store moves a record to a smaller block only if its unused space exceeds both 1/slackDivisor of the capacity and

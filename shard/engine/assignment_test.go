@@ -136,7 +136,9 @@ func TestRejectWaiters(t *testing.T) {
 
 // TestTwoSealers verifies that an aborted move does not unseal a shard that is being handed off, and vice versa.
 func TestTwoSealers(t *testing.T) {
-	for _, order := range [][2]engine.Sealer{{engine.SealForMove, engine.SealForHandoff}, {engine.SealForHandoff, engine.SealForMove}} {
+	for _, order := range [][2]engine.Sealer{
+		{engine.SealForMove, engine.SealForHandoff}, {engine.SealForHandoff, engine.SealForMove},
+	} {
 		e := newTestShard(t).Engine
 		order[0].Seal(e)
 		order[1].Seal(e)

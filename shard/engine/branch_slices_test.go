@@ -15,7 +15,8 @@ import (
 func TestSlicedStoreIsAtomic(t *testing.T) {
 	one := string(zset.AppendScore(nil, 1))
 	sets := [][]string{
-		{set.StoreStep, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"}, {set.ExtendStep, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
+		{set.StoreStep, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"},
+		{set.ExtendStep, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
 	}
 	for _, c := range []struct {
 		before, look, want string
@@ -40,7 +41,9 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 						args[i] = []byte(strs[i])
 					}
 					all := p.Table.All()
-					info := all[slices.IndexFunc(all, func(info *command.Info) bool { return info.FullName == strs[0] })]
+					info := all[slices.IndexFunc(all, func(info *command.Info) bool {
+						return info.FullName == strs[0]
+					})]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
 					if p.Engine.HandleTask(task); task.Result != engine.Ran {
 						t.Fatalf("%s: task result %d", strs[0], task.Result)

@@ -30,8 +30,9 @@ type testShard struct {
 func newTestShard(t testing.TB) *testShard {
 	t.Helper()
 	p := &testShard{
-		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Spec: &boomSpec, Run: boom}})),
-		t:       t, attempts: map[engine.SagaID]uint64{},
+		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands,
+			[]engine.Command{{Spec: &boomSpec, Run: boom}})),
+		t: t, attempts: map[engine.SagaID]uint64{},
 	}
 	p.Engine.SetCoordinators(2, p)
 	return p
@@ -42,12 +43,14 @@ func (p *testShard) Respond(a *engine.SagaResponse) {
 	if a.Shard != 2 {
 		p.t.Errorf("response from unexpected shard %d", a.Shard)
 	}
-	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits", engine.ResponseKeyOffered: "handed"}[a.Kind]
+	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits",
+		engine.ResponseKeyOffered: "handed"}[a.Kind]
 	p.got = append(p.got, fmt.Sprint(a.Saga, " ", name))
 }
 
 func (p *testShard) done(t *engine.Task) {
-	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "elsewhere", engine.InDoubt: "doubtful"}[t.Result]
+	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "elsewhere",
+		engine.InDoubt: "doubtful"}[t.Result]
 	if t.Result == engine.Ran {
 		text += " " + strings.TrimSpace(strings.ReplaceAll(string(t.Out), "\r\n", " "))
 	}
@@ -56,7 +59,9 @@ func (p *testShard) done(t *engine.Task) {
 
 // run returns a task with one step per command line.
 func (p *testShard) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
-	t := &engine.Task{Saga: saga, Attempt: attempt, Now: p.Now, Proto: reply.RESP2, First: p.attempts[saga] != attempt, Done: p.done}
+	t := &engine.Task{
+		Saga: saga, Attempt: attempt, Now: p.Now, Proto: reply.RESP2, First: p.attempts[saga] != attempt, Done: p.done,
+	}
 	p.attempts[saga] = attempt
 	for _, line := range lines {
 		args := splitArgs(line)
@@ -338,7 +343,8 @@ func TestFailingWaiter(t *testing.T) {
 		}
 	}
 	done := 0
-	r := &engine.Request{Cmd: p.Table.Lookup([]byte("boom")), Slot: slot.Of([]byte("a")), Key: 1, Args: splitArgs("BOOM a"), Out: &reply.Writer{}, Now: p.Now}
+	r := &engine.Request{Cmd: p.Table.Lookup([]byte("boom")), Slot: slot.Of([]byte("a")), Key: 1,
+		Args: splitArgs("BOOM a"), Out: &reply.Writer{}, Now: p.Now}
 	r.Done = func() { done++ }
 	p.expectPanic(func() { p.Engine.HandleMessage(r) })
 	if got := strings.TrimSpace(string(r.Out.Buf)); got != internal || done != 1 {
@@ -358,7 +364,8 @@ func BenchmarkTask(b *testing.B) {
 			for i := range b.N {
 				id := engine.SagaID(i + 2)
 				out := engine.Outcome{Out: t.Out[:0], Ends: t.Ends[:0]}
-				*t = engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: p.Now, Work: engine.Work{Steps: steps}, Outcome: out}
+				*t = engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: p.Now,
+					Work: engine.Work{Steps: steps}, Outcome: out}
 				p.Engine.HandleTask(t)
 				t.Kind = engine.TaskCommit
 				p.Engine.HandleTask(t)

@@ -232,7 +232,9 @@ func TestTickExpires(t *testing.T) {
 
 func TestChangesAreCounted(t *testing.T) {
 	h := newHarness(t)
-	for _, line := range []string{"SET a 1", "INCR a", "GET a", "SETNX a 2", "~del a", "~del a", "SET b 1", "SET c 1", "~flushdb"} {
+	for _, line := range []string{
+		"SET a 1", "INCR a", "GET a", "SETNX a 2", "~del a", "~del a", "SET b 1", "SET c 1", "~flushdb",
+	} {
 		h.Do(line)
 	}
 	if got := h.Engine.Changes; got != 7 { // a flush counts each of its keys
@@ -246,7 +248,8 @@ func TestChangesAreCounted(t *testing.T) {
 func TestHandleAllocatesNothing(t *testing.T) {
 	h := newHarness(t)
 	h.Config.Notify = 0
-	for _, line := range []string{"SET k " + strings.Repeat("v", 64), "GET k", "INCR n", "EXPIRE k 1000", "TTL k", "~exists k", "~touch k", "TYPE k"} {
+	for _, line := range []string{"SET k " + strings.Repeat("v", 64), "GET k", "INCR n", "EXPIRE k 1000", "TTL k",
+		"~exists k", "~touch k", "TYPE k"} {
 		var args [][]byte
 		for _, w := range strings.Fields(line) {
 			args = append(args, []byte(w))

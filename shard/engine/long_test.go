@@ -49,7 +49,8 @@ func TestLongCommandsLeaveTheLoop(t *testing.T) {
 			t.Errorf("%s: Handle returned %v", c.line, waits)
 			continue
 		}
-		if now, _ := p.Engine.KS.Lookups(); c.waits && (len(r.Out.Buf) > 0 || p.Snapshot() != was || p.Engine.Commands != commands || now != hits) {
+		if now, _ := p.Engine.KS.Lookups(); c.waits &&
+			(len(r.Out.Buf) > 0 || p.Snapshot() != was || p.Engine.Commands != commands || now != hits) {
 			t.Errorf("%s had side effects before it was abandoned", c.line)
 		}
 		if r.MaxElements = 0; p.Engine.Handle(r) || len(r.Out.Buf) == 0 {

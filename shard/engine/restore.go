@@ -27,7 +27,8 @@ func (p *Prepared) Restore(e *Engine, makers *keyspace.Makers) error {
 	b.inheritedFrom = p.InheritedFrom
 	for _, key := range p.Locks {
 		if !e.locks.Acquire(key, uint64(p.Saga)) {
-			return fmt.Errorf("engine: prepared saga %d needs key %q in database %d, which another saga has locked", p.Saga, key.Name, key.DB)
+			return fmt.Errorf("engine: prepared saga %d needs key %q in database %d, which another saga has locked",
+				p.Saga, key.Name, key.DB)
 		}
 	}
 	e.outbox.beginSaga()

@@ -58,7 +58,9 @@ func (w *SnapshotScan) CanFinish() bool {
 	}
 	if len(w.earlyWriters) > 0 {
 		w.scratch = w.e.branches.appendWriters(w.scratch[:0])
-		w.earlyWriters = slices.DeleteFunc(w.earlyWriters, func(c attempt) bool { return !slices.Contains(w.scratch, c) })
+		w.earlyWriters = slices.DeleteFunc(w.earlyWriters, func(c attempt) bool {
+			return !slices.Contains(w.scratch, c)
+		})
 	}
 	return len(w.earlyWriters) == 0
 }

@@ -29,7 +29,8 @@ func TestStepEach(t *testing.T) {
 		h.Engine.StepEach(r, names, nil)
 		return engine.EachCount(out.Buf), out.Buf[engine.EachHeaderSize:]
 	}
-	if n, replies := read(small); n != 11 || !bytes.HasPrefix(replies, []byte("$1\r\n0\r\n$1\r\n1\r\n")) || !bytes.HasSuffix(replies, []byte("9\r\n$-1\r\n")) {
+	if n, replies := read(small); n != 11 || !bytes.HasPrefix(replies, []byte("$1\r\n0\r\n$1\r\n1\r\n")) ||
+		!bytes.HasSuffix(replies, []byte("9\r\n$-1\r\n")) {
 		t.Errorf("%d keys: %q", n, replies)
 	}
 	if n, replies := read(all); n != 4 || len(replies) != 4*(len("$1048576\r\n")+len(large)+len("\r\n")) {

@@ -199,7 +199,8 @@ func (c *trackingTable) invalidate(key []byte) {
 	if readers == nil && !c.node.Broadcast.Load() {
 		return
 	}
-	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer && string(c.pending[n-1].Key) == string(key) {
+	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer &&
+		string(c.pending[n-1].Key) == string(key) {
 		return // a command reports each changed element separately
 	}
 	c.pending = append(c.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: c.writer})

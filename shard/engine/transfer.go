@@ -131,6 +131,7 @@ func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspa
 	e.KS, e.ctx.KS = fresh, fresh
 	fresh.Events = e
 	e.outbox.attach(fresh)
-	fresh.DirtyCounts, fresh.BeforeCountChange, old.BeforeCountChange = 1<<keyspace.Databases-1, old.BeforeCountChange, nil
+	fresh.DirtyCounts, fresh.BeforeCountChange, old.BeforeCountChange = 1<<keyspace.Databases-
+		1, old.BeforeCountChange, nil
 	return old
 }

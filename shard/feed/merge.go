@@ -86,7 +86,8 @@ func (m *Merger) queue(node int, e entry) {
 // other queues.
 func (m *Merger) earliest() (first *[]entry) {
 	for node, q := range m.queues {
-		if len(q) > 0 && (first == nil || q[0].time < (*first)[0].time) && (q[0].kind != entryCommitted || m.sagas[q[0].saga] == nil) {
+		if len(q) > 0 && (first == nil || q[0].time < (*first)[0].time) &&
+			(q[0].kind != entryCommitted || m.sagas[q[0].saga] == nil) {
 			first = &m.queues[node]
 		}
 	}

@@ -113,7 +113,8 @@ func TestMerge(t *testing.T) {
 				name, rest = rest[0], rest[n+1:]
 			}
 			if w.parts[name] != n || slices.ContainsFunc(w.after[name], func(s string) bool { return w.parts[s] > 0 }) {
-				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v", seed, name, w.parts[name], w.after[name], stream)
+				t.Fatalf("seed %d: saga %s should have %d parts and follow %v, but the stream is %v",
+					seed, name, w.parts[name], w.after[name], stream)
 			}
 			delete(w.parts, name)
 		}

@@ -21,8 +21,10 @@ func TestRollbackOfCreatedValue(t *testing.T) {
 		}
 		m.Finish()
 	}
-	fill := keyspace.AppendElement(keyspace.AppendElement(key.AppendLarge(nil, keyspace.Hash, 0), []byte("a"), []byte("1")), []byte("b"), []byte("2"))
-	more := keyspace.AppendElement(keyspace.AppendElement(key.AppendMore(nil, keyspace.Hash, 0), []byte("a"), []byte("3")), []byte("c"), []byte("4"))
+	fill := keyspace.AppendElement(keyspace.AppendElement(key.AppendLarge(nil, keyspace.Hash, 0), []byte("a"),
+		[]byte("1")), []byte("b"), []byte("2"))
+	more := keyspace.AppendElement(keyspace.AppendElement(key.AppendMore(nil, keyspace.Hash, 0), []byte("a"),
+		[]byte("3")), []byte("c"), []byte("4"))
 	get := func(field string) string {
 		var k keyspace.Key
 		ks.Key(&k, 0, key.Name)

@@ -18,9 +18,11 @@ func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 	case a == 0 || b == 0:
 		return fmt.Sprintf("key %d %q: exists is %v, but %v in the copy", k.DB, k.Name, a != 0, b != 0)
 	case ks.Expiry(a) != other.Expiry(b):
-		return fmt.Sprintf("key %d %q: expires at %d, but at %d in the copy", k.DB, k.Name, ks.Expiry(a), other.Expiry(b))
+		return fmt.Sprintf("key %d %q: expires at %d, but at %d in the copy",
+			k.DB, k.Name, ks.Expiry(a), other.Expiry(b))
 	case ks.Arena.Tag(a) != other.Arena.Tag(b):
-		return fmt.Sprintf("key %d %q: tag is %#x, but %#x in the copy", k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
+		return fmt.Sprintf("key %d %q: tag is %#x, but %#x in the copy",
+			k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
 	case ks.length(a) != other.length(b), ks.length(a) <= limit && !ks.sameValue(other, a, b):
 		return fmt.Sprintf("key %d %q: the %v differs in the copy", k.DB, k.Name, ks.Kind(a))
 	}

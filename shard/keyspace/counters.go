@@ -63,7 +63,8 @@ func (c Counters) Max(other Counters) Counters {
 func (ks *Keyspace) Counters() Counters {
 	c := &ks.counters
 	return Counters{
-		CountHits: c.hits, CountMisses: c.misses, CountExpired: c.expired, CountEvicted: c.evicted, CountCollected: c.collected,
+		CountHits: c.hits, CountMisses: c.misses, CountExpired: c.expired, CountEvicted: c.evicted,
+		CountCollected: c.collected,
 	}
 }
 

@@ -24,7 +24,8 @@ const (
 )
 
 // policyNames holds the names that CONFIG uses for the policies.
-var policyNames = [...]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
+var policyNames = [...]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru",
+	"volatile-lfu", "volatile-random", "volatile-ttl"}
 
 func (p Policy) String() string { return policyNames[p] }
 

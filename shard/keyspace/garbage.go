@@ -121,7 +121,9 @@ func (d *flushedDB) Release(n int) bool {
 	for n = max(n, wholeSegmentScanSize); n > 0 && d.slot < len(d.db.tables); {
 		t := &d.db.tables[d.slot]
 		d.refs = d.refs[:0]
-		next, done := t.Scan(d.ks.Arena, d.ks.hash, d.pos, wholeSegmentScanSize, func(r data.Ref) { d.refs = append(d.refs, r) })
+		next, done := t.Scan(d.ks.Arena, d.ks.hash, d.pos, wholeSegmentScanSize, func(r data.Ref) {
+			d.refs = append(d.refs, r)
+		})
 		for _, r := range d.refs {
 			if d.ks.isLinked(r) {
 				d.ks.discardObject(d.ks.detachObject(r))

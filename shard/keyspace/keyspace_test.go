@@ -75,11 +75,13 @@ func dump(t testing.TB, ks *keyspace.Keyspace) string {
 			if ks.Expiry(r) != 0 {
 				volatile++
 			}
-			lines = append(lines, fmt.Sprintf("%d %q %v %d %d %d %q", db, ks.Arena.Key(r), ks.Kind(r), ks.StringEncoding(r),
-				ks.Expiry(r), ks.Arena.Clock(r), value))
+			lines = append(lines,
+				fmt.Sprintf("%d %q %v %d %d %d %q", db, ks.Arena.Key(r), ks.Kind(r), ks.StringEncoding(r),
+					ks.Expiry(r), ks.Arena.Clock(r), value))
 		})
 		if n != ks.Len(db) || volatile != ks.Volatile(db) {
-			t.Errorf("database %d: found %d keys, %d volatile; counted %d, %d", db, n, volatile, ks.Len(db), ks.Volatile(db))
+			t.Errorf("database %d: found %d keys, %d volatile; counted %d, %d",
+				db, n, volatile, ks.Len(db), ks.Volatile(db))
 		}
 	}
 	slices.Sort(lines)
@@ -295,7 +297,9 @@ func TestScanGuarantee(t *testing.T) {
 		seen := map[string]bool{}
 		serial := 0
 		for pos := uint64(0); pos < keyspace.ScanEnd; {
-			pos = ks.Scan(0, pos, rapid.IntRange(1, 400).Draw(rt, "count"), func(r data.Ref) { seen[string(ks.Arena.Key(r))] = true })
+			pos = ks.Scan(0, pos, rapid.IntRange(1, 400).Draw(rt, "count"), func(r data.Ref) {
+				seen[string(ks.Arena.Key(r))] = true
+			})
 			for range rapid.IntRange(0, 300).Draw(rt, "changes") {
 				if serial++; rapid.Bool().Draw(rt, "add") {
 					put(ks, 0, name("new", serial), "v", 0)

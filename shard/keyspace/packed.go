@@ -17,7 +17,9 @@ const linked = Edited + 1
 const numberBytes = 4
 
 // packedEncodings holds the names that OBJECT ENCODING reports for small collections.
-var packedEncodings = [...]string{List: "quicklist", Set: "intset", SortedSet: "listpack", Hash: "listpack", Stream: "stream"}
+var packedEncodings = [...]string{
+	List: "quicklist", Set: "intset", SortedSet: "listpack", Hash: "listpack", Stream: "stream",
+}
 
 func (ks *Keyspace) isLinked(r data.Ref) bool { return ks.Arena.Tag(r)>>kindBits == linked }
 

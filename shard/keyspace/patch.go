@@ -152,7 +152,8 @@ func ReportRepacked(old, ks *Keyspace) {
 			var oldKey Key
 			old.KeyInSlot(&oldKey, db, k.Slot, k.Name)
 			was, is := old.lookup(&oldKey), ks.lookup(&k)
-			if was == 0 || old.IsPacked(was) != ks.IsPacked(is) || ks.IsPacked(is) && !bytes.Equal(old.Arena.Val(was), ks.Arena.Val(is)) {
+			if was == 0 || old.IsPacked(was) != ks.IsPacked(is) ||
+				ks.IsPacked(is) && !bytes.Equal(old.Arena.Val(was), ks.Arena.Val(is)) {
 				ks.notify(Observer.Key, &k)
 			}
 		}

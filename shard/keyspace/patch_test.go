@@ -34,7 +34,8 @@ func TestPatch(t *testing.T) {
 		new := slices.Clone(old)
 		for range rapid.IntRange(0, 6).Draw(t, "changes") {
 			from := rapid.IntRange(0, len(new)).Draw(t, "from")
-			new = slices.Replace(new, from, rapid.IntRange(from, min(from+400, len(new))).Draw(t, "to"), text.Draw(t, "text")...)
+			new = slices.Replace(new, from, rapid.IntRange(from, min(from+400, len(new))).Draw(t, "to"),
+				text.Draw(t, "text")...)
 		}
 		ops, copied, k := recordPatch(old, new)
 		defer copied.Close()

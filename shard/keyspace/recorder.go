@@ -323,7 +323,8 @@ func (r *Recorder) write(t *keyChanges) {
 	case at == 0:
 		r.appendHeader(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, at):
-	case t.whole, t.object != nil && ks.Object(at) != t.object, t.to > 0 && ks.IsInt(at), t.before.to > 0 && !ks.IsPacked(at):
+	case t.whole, t.object != nil && ks.Object(at) != t.object, t.to > 0 && ks.IsInt(at),
+		t.before.to > 0 && !ks.IsPacked(at):
 		r.put(&t.key, at)
 	case t.before.to > 0:
 		r.appendHeader(opPatch, &t.key)

@@ -32,11 +32,15 @@ func TestManyShardsTakeLittleMore(t *testing.T) {
 		}
 		return bytes
 	}
-	for _, c := range []struct{ keys, least, most int }{{1000, 1, 4000}, {10_000, 1, 4000}, {10_000, 1, 200}, {10_000, 32, 32}} {
+	for _, c := range []struct{ keys, least, most int }{
+		{1000, 1, 4000}, {10_000, 1, 4000}, {10_000, 1, 200}, {10_000, 32, 32},
+	} {
 		few, many := resident(16, c.keys, c.least, c.most), resident(256, c.keys, c.least, c.most)
-		t.Logf("%d keys of %d to %d bytes: %d KiB in 16 shards, %d KiB in 256", c.keys, c.least, c.most, few>>10, many>>10)
+		t.Logf("%d keys of %d to %d bytes: %d KiB in 16 shards, %d KiB in 256",
+			c.keys, c.least, c.most, few>>10, many>>10)
 		if allowed := few*3/2 + 256*spare; many > allowed {
-			t.Errorf("%d keys of %d to %d bytes take %d bytes in 16 shards and %d in 256, want at most %d", c.keys, c.least, c.most, few, many, allowed)
+			t.Errorf("%d keys of %d to %d bytes take %d bytes in 16 shards and %d in 256, want at most %d",
+				c.keys, c.least, c.most, few, many, allowed)
 		}
 	}
 }

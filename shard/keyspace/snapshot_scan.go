@@ -208,7 +208,9 @@ func (w *SnapshotScan) read(db int, d *cursor, end int) {
 	r := w.changes
 	before := len(r.ops)
 	w.refs = w.refs[:0]
-	d.pos = w.ks.dbs[db].scan(w.ks, d.pos, min(scanBatch, 1+(end-before)/max(w.avgKeyBytes, 1)), func(r data.Ref) { w.refs = append(w.refs, r) })
+	d.pos = w.ks.dbs[db].scan(w.ks, d.pos, min(scanBatch, 1+(end-before)/max(w.avgKeyBytes, 1)), func(r data.Ref) {
+		w.refs = append(w.refs, r)
+	})
 	d.visited += len(w.refs)
 	for _, at := range w.refs {
 		k := Key{Name: w.ks.Arena.Key(at), DB: uint8(db)}
@@ -290,5 +292,6 @@ func (w *SnapshotScan) copied(k *Key) bool {
 
 // inValue reports whether the cursor is inside the key's value.
 func (w *SnapshotScan) inValue(k *Key) bool {
-	return w.value != nil && w.value.key.Hash == k.Hash && w.value.key.DB == k.DB && bytes.Equal(w.value.key.Name, k.Name)
+	return w.value != nil && w.value.key.Hash == k.Hash && w.value.key.DB == k.DB &&
+		bytes.Equal(w.value.key.Name, k.Name)
 }

@@ -20,7 +20,8 @@ func TestSagaMapMatchesMap(t *testing.T) {
 				delete(model, id)
 				m.Delete(id)
 			}
-			if m.Get(id) != model[id] || m.Get(0) != nil || m.Len() != len(model) || !maps.Equal(maps.Collect(m.All()), model) {
+			if m.Get(id) != model[id] || m.Get(0) != nil || m.Len() != len(model) ||
+				!maps.Equal(maps.Collect(m.All()), model) {
 				t.Fatalf("got %v, want %v", m, model)
 			}
 		}

@@ -107,12 +107,16 @@ func (n *Node) change(i int) {
 func (n *Node) request(i int) engine.Request {
 	k, v, c := n.Rand.IntN(40), n.Rand.IntN(1000), n.Clients[i]
 	line := []string{
-		fmt.Sprintf("SET s%d %0*d", k, 1+n.Rand.IntN(300), v), fmt.Sprintf("HSET h%d f%d %d", k%5, v, k), fmt.Sprintf("RPUSH l%d %d", k%5, v),
-		fmt.Sprintf("SADD t%d %d", k%5, v), fmt.Sprintf("ZADD z%d %d %d", k%5, k, v), fmt.Sprintf("LPOP l%d", k%5), fmt.Sprintf("HDEL h%d f%d", k%5, v),
+		fmt.Sprintf("SET s%d %0*d", k, 1+n.Rand.IntN(300), v), fmt.Sprintf("HSET h%d f%d %d", k%5, v, k),
+		fmt.Sprintf("RPUSH l%d %d", k%5, v),
+		fmt.Sprintf("SADD t%d %d", k%5, v), fmt.Sprintf("ZADD z%d %d %d", k%5, k, v), fmt.Sprintf("LPOP l%d", k%5),
+		fmt.Sprintf("HDEL h%d f%d", k%5, v),
 		fmt.Sprintf("GETDEL s%d", k), fmt.Sprintf("INCR n%d", k),
 	}[n.Rand.IntN(9)]
 	args := bytes.Fields([]byte(line))
-	return engine.Request{Cmd: c.Table.Lookup(args[0]), Key: 1, Slot: slot.Of(args[1]), Args: args, Out: &reply.Writer{}, Now: c.Now}
+	return engine.Request{
+		Cmd: c.Table.Lookup(args[0]), Key: 1, Slot: slot.Of(args[1]), Args: args, Out: &reply.Writer{}, Now: c.Now,
+	}
 }
 
 // prepare runs a saga that changes a random subset of the shards, and prepares it.
@@ -148,7 +152,9 @@ func (n *Node) decide(i int, commit bool) {
 		if commit {
 			kind = engine.TaskCommit
 		}
-		n.Clients[i].Engine.HandleTask(&engine.Task{Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Kind: kind, Now: n.Clients[i].Now})
+		n.Clients[i].Engine.HandleTask(&engine.Task{
+			Saga: engine.SagaID(s.ID), Attempt: s.Attempt, Kind: kind, Now: n.Clients[i].Now,
+		})
 	}
 }
 

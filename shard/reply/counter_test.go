@@ -28,7 +28,8 @@ const (
 func check(t *testing.T, c *Counter) {
 	t.Helper()
 	if c.Replies != wantReplies || c.Errors != wantErrors || c.Nulls != wantNulls {
-		t.Fatalf("replies %d errors %d nulls %d, want %d %d %d", c.Replies, c.Errors, c.Nulls, wantReplies, wantErrors, wantNulls)
+		t.Fatalf("replies %d errors %d nulls %d, want %d %d %d",
+			c.Replies, c.Errors, c.Nulls, wantReplies, wantErrors, wantNulls)
 	}
 	if c.FirstError != "ERR wrong" {
 		t.Fatalf("first error %q", c.FirstError)
@@ -89,7 +90,8 @@ func TestTruncatedReplyIsNotCounted(t *testing.T) {
 
 func TestRejectsInvalidRESP(t *testing.T) {
 	for _, bad := range []string{
-		"HTTP/1.1 400 Bad Request\r\n", "+OK\n", "\r\n", "$-2\r\n", "$x\r\n", "$\r\n", "$99999999999\r\n", "$600000000\r\n",
+		"HTTP/1.1 400 Bad Request\r\n", "+OK\n", "\r\n", "$-2\r\n", "$x\r\n", "$\r\n", "$99999999999\r\n",
+		"$600000000\r\n",
 		"*-2\r\n", "*99999999999\r\n", "*123456789012\r\n", "$1a\r\n", "?1\r\n",
 		"+" + strings.Repeat("a", maxLineBytes),
 	} {

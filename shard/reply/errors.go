@@ -97,7 +97,8 @@ func UnknownSubcommand(container string, sub []byte) Error {
 
 // SubcommandSyntax returns the error for invalid arguments to a subcommand. container must be in upper case.
 func SubcommandSyntax(container string, sub []byte) Error {
-	return Error("ERR unknown subcommand or wrong number of arguments for '" + echo(untilNUL(sub)) + "'. Try " + container + " HELP.")
+	return Error("ERR unknown subcommand or wrong number of arguments for '" + echo(untilNUL(sub)) + "'. Try " +
+		container + " HELP.")
 }
 
 // Text returns a client's argument in the form in which an error message may repeat it.
@@ -116,4 +117,5 @@ func oneLine(arg []byte) string {
 }
 
 // ErrShardFull rejects a command that may add data to a shard that has reached data.Capacity.
-const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or migrate the data to a cluster with a higher --shards."
+const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or migrate the " +
+	"data to a cluster with a higher --shards."

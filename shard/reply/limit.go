@@ -9,7 +9,8 @@ const (
 	// ErrTooLarge is the response to a command whose reply exceeds the limit.
 	ErrTooLarge Error = "ERR reply exceeds maximum allowed size (proto-max-reply-len); nothing was done"
 	// ErrNotRetried replaces ErrTooLarge for a command that exceeds the tighter limits of a retry after a node failure.
-	ErrNotRetried Error = "ERR the node that was executing this command failed, and the command is too expensive to be " +
+	ErrNotRetried Error = "ERR the node that was executing this command failed, and the command is too " +
+		"expensive to be " +
 		"retried automatically; nothing was done"
 	// ErrPatternTooComplex is the response to a pattern for which glob.TooComplex is true.
 	ErrPatternTooComplex Error = "ERR pattern is too complex: the part after a '*', or all classes and repeated '*' " +

@@ -17,8 +17,10 @@ func TestShadow(t *testing.T) {
 	s := shadow.New(shard.Makers(), func(how string) { found = append(found, how) })
 	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Recorder = s })
 	for _, line := range []string{
-		"SET s 1", "INCR s", "APPEND s abc", "SETRANGE s 9 x", "EXPIRE s 100", "PERSIST s", "HSET h f v", "HDEL h f", "RPUSH l a b c",
-		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "SETBIT bits 100000 1",
+		"SET s 1", "INCR s", "APPEND s abc", "SETRANGE s 9 x", "EXPIRE s 100", "PERSIST s", "HSET h f v", "HDEL h f",
+		"RPUSH l a b c",
+		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a",
+		"SETBIT bits 100000 1",
 	} {
 		h.Do(line)
 	}

@@ -35,7 +35,8 @@ func FuzzParseSagaRequest(f *testing.F) {
 	f.Add([]byte{})
 	for kind := engine.RequestRun; kind <= engine.RequestDecline; kind++ {
 		o := &engine.SagaRequest{
-			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2, Participants: []topology.IncarnationID{1, 2}, From: 4, EndOptions: engine.EndOptions{WillRetry: true},
+			Kind: kind, Saga: 1 << 40, Attempt: 2, Era: 3, Round: 1, Proto: 2,
+			Participants: []topology.IncarnationID{1, 2}, From: 4, EndOptions: engine.EndOptions{WillRetry: true},
 			Work: []engine.Work{{
 				Shard: 3, Epoch: 4,
 				Locks: []engine.Lock{{Key: locks.Key{Name: "k", DB: 1}, Serve: true}, {Key: locks.Key{All: true}}},

@@ -68,29 +68,48 @@ func TestMalformedSagaRequests(t *testing.T) {
 	table := newTable(t)
 	args := [][]byte{[]byte("GET"), []byte("key")}
 	for name, change := range map[string]func(*engine.SagaRequest, *engine.Work){
-		"":                            func(*engine.SagaRequest, *engine.Work) {},
-		"no saga":                     func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
-		"no attempt":                  func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
-		"decline with an attempt":     func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
-		"invalid kind":                func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline + 1 },
-		"no epoch":                    func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
-		"round 0":                     func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
-		"protocol 0":                  func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
-		"lock in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) { w.Locks = []engine.Lock{{}}; w.Locks[0].DB = 16 },
+		"":                        func(*engine.SagaRequest, *engine.Work) {},
+		"no saga":                 func(o *engine.SagaRequest, _ *engine.Work) { o.Saga = 0 },
+		"no attempt":              func(o *engine.SagaRequest, _ *engine.Work) { o.Attempt = 0 },
+		"decline with an attempt": func(o *engine.SagaRequest, _ *engine.Work) { o.Kind = engine.RequestDecline },
+		"invalid kind": func(o *engine.SagaRequest, _ *engine.Work) {
+			o.Kind = engine.RequestDecline + 1
+		},
+		"no epoch":   func(_ *engine.SagaRequest, w *engine.Work) { w.Epoch = 0 },
+		"round 0":    func(o *engine.SagaRequest, _ *engine.Work) { o.Round = 0 },
+		"protocol 0": func(o *engine.SagaRequest, _ *engine.Work) { o.Proto = 0 },
+		"lock in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Locks = []engine.Lock{{}}
+			w.Locks[0].DB = 16
+		},
 		"step in an invalid database": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].DB = 16 },
 		"key position out of range":   func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 2 },
 		"missing key position":        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Key = 0 },
-		"too few arguments":           func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args, w.Steps[0].Key = args[:1], 0 },
-		"too many arguments":          func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = append(args, nil) },
-		"no arguments":                func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = nil },
-		"waiter without a saga":       func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{} },
+		"too few arguments": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Args, w.Steps[0].Key = args[:1], 0
+		},
+		"too many arguments": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Args = append(args, nil)
+		},
+		"no arguments": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Args = nil },
+		"waiter without a saga": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Wait = &engine.Waiter{}
+		},
 		"waiter without a key": func(_ *engine.SagaRequest, w *engine.Work) {
 			w.Steps[0].Wait, w.Steps[0].Key = &engine.Waiter{Saga: 1}, 0
 		},
-		"waiter with an invalid type":                func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99} },
-		"key in a whole-shard step":                  func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~flushall") },
-		"container as a step":                        func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Lookup([]byte("object")) },
-		"step with the arguments of another command": func(_ *engine.SagaRequest, w *engine.Work) { w.Steps[0].Cmd = table.Internal("~swapdb") },
+		"waiter with an invalid type": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Wait = &engine.Waiter{Saga: 1, Kind: 99}
+		},
+		"key in a whole-shard step": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Cmd = table.Internal("~flushall")
+		},
+		"container as a step": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Cmd = table.Lookup([]byte("object"))
+		},
+		"step with the arguments of another command": func(_ *engine.SagaRequest, w *engine.Work) {
+			w.Steps[0].Cmd = table.Internal("~swapdb")
+		},
 		"write under a shared lock": func(o *engine.SagaRequest, w *engine.Work) {
 			o.ReadOnly, w.Steps[0].Cmd = true, table.Lookup([]byte("getdel"))
 		},
@@ -100,7 +119,9 @@ func TestMalformedSagaRequests(t *testing.T) {
 	} {
 		o := &engine.SagaRequest{
 			Kind: engine.RequestRun, Saga: 5, Attempt: 1, Round: 1, Proto: 2,
-			Work: []engine.Work{{Epoch: 1, Steps: []engine.SagaStep{{Cmd: table.Lookup([]byte("get")), Key: 1, Args: args}}}},
+			Work: []engine.Work{
+				{Epoch: 1, Steps: []engine.SagaStep{{Cmd: table.Lookup([]byte("get")), Key: 1, Args: args}}},
+			},
 		}
 		change(o, &o.Work[0])
 		_, err := reencodeSagaRequest(wire.AppendSagaRequest(nil, o), table)
@@ -146,8 +167,10 @@ func TestAllocationIsBoundedByInput(t *testing.T) {
 		head  []byte
 		parse func([]byte) error
 	}{
-		"words": {request, parseRequest}, "processes": {run, parseSagaRequest}, "work": {append(run, 0), parseSagaRequest},
-		"locks": {work, parseSagaRequest}, "steps": {append(work[:len(work):len(work)], 0), parseSagaRequest}, "ends": {ran, parseSagaResponse},
+		"words": {request, parseRequest}, "processes": {run, parseSagaRequest},
+		"work":  {append(run, 0), parseSagaRequest},
+		"locks": {work, parseSagaRequest}, "steps": {append(work[:len(work):len(work)], 0), parseSagaRequest},
+		"ends": {ran, parseSagaResponse},
 	} {
 		for _, count := range []uint64{1, 100, 1 << 20, 1 << 31, 1 << 40, math.MaxUint64} {
 			for _, available := range []int{0, 7, 1 << 16} {
@@ -225,13 +248,15 @@ func TestRequestsAllocateNothing(t *testing.T) {
 func TestSagaMessagesAllocateNothing(t *testing.T) {
 	table := newTable(t)
 	o := &engine.SagaRequest{
-		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Participants: []topology.IncarnationID{1, 2},
+		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2,
+		Participants: []topology.IncarnationID{1, 2},
 		Work: []engine.Work{{Epoch: 4, Steps: []engine.SagaStep{
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("k")}},
 			{Cmd: table.Lookup([]byte("get")), DB: 1, Key: 1, Args: [][]byte{nil, []byte("l")}},
 		}}},
 	}
-	a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1, Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
+	a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1,
+		Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
 	var parser wire.SagaRequestParser
 	var response engine.SagaResponse
 	var buf []byte

@@ -89,7 +89,8 @@ func ParseRequest(b []byte, table *command.Table, r *Request) error {
 		return err
 	}
 	// The key must be at the position given by the command table, and must hash to the slot given by the frame.
-	if key := r.Cmd.KeyPos; r.Cmd.Route != command.RouteSingle || key <= 0 || key >= len(r.Args) || slot.Of(r.Args[key]) != r.Slot {
+	if key := r.Cmd.KeyPos; r.Cmd.Route != command.RouteSingle || key <= 0 || key >= len(r.Args) ||
+		slot.Of(r.Args[key]) != r.Slot {
 		return ErrMalformed
 	}
 	return nil
@@ -115,7 +116,8 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	proto := in.byte()
 	if r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), (engine.Client{}); proto&clientFlags != 0 {
 		r.Client = engine.Client{
-			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0, NoTouch: proto&clientNoTouch != 0,
+			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0,
+			NoTouch: proto&clientNoTouch != 0,
 		}
 	}
 	if r.Burst = (Burst{}); proto&inBurst != 0 {

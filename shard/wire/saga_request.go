@@ -169,7 +169,8 @@ func (r *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
 		o.From = in.incarnation()
 	}
-	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline || (o.To != 0) != (kind >= hasTargetFlag) {
+	if o.Saga == 0 || (o.Attempt == 0) != (o.Kind == engine.RequestDecline) || o.Kind > engine.RequestDecline ||
+		(o.To != 0) != (kind >= hasTargetFlag) {
 		in.fail()
 	}
 	r.args = in.argBuf
@@ -183,7 +184,8 @@ const maxReusedItems = 2048
 // Release drops all references to the frames that were parsed, and frees the buffers if any has grown beyond
 // maxReusedItems.
 func (r *SagaRequestParser) Release() {
-	if cap(r.args) > maxReusedItems || cap(r.steps) > maxReusedItems || cap(r.locks) > maxReusedItems || cap(r.request.Work) > maxReusedItems {
+	if cap(r.args) > maxReusedItems || cap(r.steps) > maxReusedItems || cap(r.locks) > maxReusedItems ||
+		cap(r.request.Work) > maxReusedItems {
 		*r = SagaRequestParser{}
 		return
 	}
@@ -281,7 +283,8 @@ func (r *reader) step(s *engine.SagaStep, table *command.Table) {
 		s.Cmd = r.command(table)
 	case stepWaits:
 		kind := r.upTo(waiterHasProbe | waiterFailsIfDeleted | uint64(keyspace.Stream))
-		s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted), FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
+		s.Wait = &engine.Waiter{Remote: true, Kind: keyspace.Kind(kind % waiterFailsIfDeleted),
+			FailsIfDeleted: kind&waiterFailsIfDeleted != 0}
 		if kind&waiterHasProbe != 0 {
 			s.Wait.Probe = r.command(table)
 		}

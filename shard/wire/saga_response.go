@@ -51,7 +51,8 @@ func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()
 	*a = engine.SagaResponse{
-		Ends: a.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(), From: in.incarnation(),
+		Ends: a.Ends[:0], Kind: engine.ResponseKind(kind), Saga: engine.SagaID(in.uint()), Attempt: in.uint(),
+		From: in.incarnation(),
 	}
 	if kind == committedAndRetained {
 		a.Kind, a.OutcomeRetained = engine.ResponseCommitted, true

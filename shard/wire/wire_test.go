@@ -131,12 +131,15 @@ func drawIncarnation(t *rapid.T) topology.IncarnationID {
 // drawWork adds work on a few shards to a request. A read-only request gets only reads.
 func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 	for range rapid.IntRange(0, 3).Draw(t, "work") {
-		w := engine.Work{Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch")}
+		w := engine.Work{
+			Shard: rapid.IntRange(0, shards-1).Draw(t, "shard"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"),
+		}
 		for range rapid.IntRange(0, 3).Draw(t, "locks") {
 			w.Locks = append(w.Locks, engine.Lock{
 				Key: locks.Key{
-					Name: rapid.String().Draw(t, "name"), DB: uint8(rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db")),
-					All: !o.ReadOnly && rapid.Bool().Draw(t, "all"),
+					Name: rapid.String().Draw(t, "name"),
+					DB:   uint8(rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db")),
+					All:  !o.ReadOnly && rapid.Bool().Draw(t, "all"),
 				},
 				Serve: !o.ReadOnly && rapid.Bool().Draw(t, "serve"),
 			})
@@ -166,7 +169,8 @@ func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 	}
 	switch a.Kind {
 	case engine.ResponseRan:
-		a.Round, a.Wrote, a.Errs = rapid.Uint32().Draw(t, "round"), rapid.Bool().Draw(t, "wrote"), rapid.Uint64().Draw(t, "errs")
+		a.Round, a.Wrote, a.Errs =
+			rapid.Uint32().Draw(t, "round"), rapid.Bool().Draw(t, "wrote"), rapid.Uint64().Draw(t, "errs")
 		a.Out = drawBytes(t, "out")
 		end := 0
 		for range rapid.IntRange(0, 4).Draw(t, "ends") {
@@ -197,7 +201,8 @@ func TestRequestRoundTrip(t *testing.T) {
 			t.Fatalf("got %+v, want %+v", &got, want)
 		}
 		run := got.ToEngine(nil, 7)
-		if run.Cmd != want.Cmd || run.Key != want.Cmd.KeyPos || run.Epoch != want.Epoch || run.Now != 7 || run.Slot != want.Slot {
+		if run.Cmd != want.Cmd || run.Key != want.Cmd.KeyPos || run.Epoch != want.Epoch || run.Now != 7 ||
+			run.Slot != want.Slot {
 			t.Fatalf("ToEngine() = %+v", run)
 		}
 	})
@@ -276,7 +281,9 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawSagaRequest(t, table)) },
 			func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
 		},
-		"answer": {func(t *rapid.T) []byte { return wire.AppendSagaResponse(nil, drawSagaResponse(t)) }, reencodeSagaResponse},
+		"answer": {func(t *rapid.T) []byte {
+			return wire.AppendSagaResponse(nil, drawSagaResponse(t))
+		}, reencodeSagaResponse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {

@@ -53,7 +53,8 @@ func sendCommand(c *client.Conn, args ...string) string {
 // runDebugSession returns the transcript of a session, followed by the keys that it leaves behind.
 func runDebugSession(t *testing.T, port, mode, session string) string {
 	c, other := connect(t, port), connect(t, port)
-	transcript := sendCommand(other, "FLUSHALL") + sendCommand(c, "SCRIPT", "DEBUG", mode) + sendCommand(c, "EVALSHA", strings.Repeat("0", 40), "0") +
+	transcript := sendCommand(other, "FLUSHALL") + sendCommand(c, "SCRIPT", "DEBUG", mode) +
+		sendCommand(c, "EVALSHA", strings.Repeat("0", 40), "0") +
 		sendCommand(c, "EVAL", debuggedScript, "1", "a", "5")
 	for command := range strings.SplitSeq(session, ";") {
 		transcript += "> " + command + "\n" + sendCommand(c, strings.Fields(command)...)
@@ -77,7 +78,8 @@ func TestDebugger(t *testing.T) {
 	redis, troupe := startServers(t)
 	for _, mode := range []string{"YES", "SYNC"} {
 		for _, session := range debugSessions {
-			if want, got := runDebugSession(t, redis, mode, session), runDebugSession(t, troupe, mode, session); got != want {
+			if want, got :=
+				runDebugSession(t, redis, mode, session), runDebugSession(t, troupe, mode, session); got != want {
 				t.Errorf("%s %s: Troupe replied\n%s\nredis-server replied\n%s", mode, session, got, want)
 			}
 		}
@@ -89,7 +91,8 @@ func TestDebugger(t *testing.T) {
 		}
 		cmd := exec.CommandContext(t.Context(), "redis-cli", "-p", troupe, "--ldb", "--eval", file, "a", ",", "5")
 		cmd.Stdin = strings.NewReader("help\nc\np sum\nc\n")
-		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "<value> 7") || !strings.Contains(string(out), "session ended") {
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "<value> 7") ||
+			!strings.Contains(string(out), "session ended") {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})

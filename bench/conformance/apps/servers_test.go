@@ -27,7 +27,8 @@ func startServers(t *testing.T) (redis, troupe string) {
 		t.Fatal(err)
 	}
 	for i, port := range gossip {
-		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d --cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
+		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d "+
+			"--cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
 		if i == 0 {
 			flags += " --bootstrap-expect 1"
 		}
@@ -53,5 +54,7 @@ func clusterReady(addr string) bool {
 	var st session.ClusterStatus
 	v, _ := c.Do(waitTimeout, "TROUPE", "STATUS")
 	return json.Unmarshal(v.Text, &st) == nil && len(st.Nodes) == nodes && len(st.Moves) == 0 &&
-		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Shards < len(st.Shards)/nodes || len(n.InSync) == 0 })
+		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool {
+			return n.Shards < len(st.Shards)/nodes || len(n.InSync) == 0
+		})
 }

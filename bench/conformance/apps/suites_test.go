@@ -37,7 +37,9 @@ func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[
 	wg.Wait()
 	missing := func() []string {
 		passed := troupeResults.passed()
-		return slices.DeleteFunc(redisResults.passed(), func(name string) bool { return slices.Contains(passed, name) || knownDifferences[name] != "" })
+		return slices.DeleteFunc(redisResults.passed(), func(name string) bool {
+			return slices.Contains(passed, name) || knownDifferences[name] != ""
+		})
 	}
 	for n := 1; n < maxAttempts && len(missing()) > 0; n++ {
 		t.Logf("retrying: %q", missing())
@@ -46,7 +48,8 @@ func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[
 	for _, name := range missing() {
 		t.Errorf("%s: %s", name, troupeResults[name])
 	}
-	t.Logf("%d tests: %d pass with Troupe, %d with redis-server", len(redisResults), len(troupeResults.passed()), len(redisResults.passed()))
+	t.Logf("%d tests: %d pass with Troupe, %d with redis-server",
+		len(redisResults), len(troupeResults.passed()), len(redisResults.passed()))
 	if len(redisResults.passed()) < minPassing {
 		t.Errorf("too few tests pass with redis-server: %q", redisResults)
 	}
@@ -99,7 +102,8 @@ func TestAsynq(t *testing.T) {
 		for _, pkg := range []string{"asynq", "rdb"} {
 			// Test names from the other package keep their prefix, so they match nothing.
 			only := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
-			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", only, "-redis_addr", "127.0.0.1:"+port).CombinedOutput()
+			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", only,
+				"-redis_addr", "127.0.0.1:"+port).CombinedOutput()
 			for _, m := range testResultPattern.FindAllStringSubmatch(string(out), -1) {
 				all[pkg+" "+m[3]] = map[string]string{"FAIL": m[1]}[m[2]]
 			}
@@ -109,7 +113,8 @@ func TestAsynq(t *testing.T) {
 }
 
 // goRedisSpecs selects the parts of go-redis's suite that need only a single Redis server without modules.
-const goRedisSpecs = `^go-redis (ACL|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn |Hook|NewScript|pipelining|pool|PubSub|Raw|ScanIterator|Tx)`
+const goRedisSpecs = `^go-redis (ACL|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn ` +
+	`|Hook|NewScript|pipelining|pool|PubSub|Raw|ScanIterator|Tx)`
 
 // goRedisKnownDifferences lists the tests that fail with Troupe, with the reason.
 var goRedisKnownDifferences = map[string]string{
@@ -126,7 +131,8 @@ func TestGoRedis(t *testing.T) {
 		if names != nil {
 			focus = "^go-redis " + anyOf(names)
 		}
-		cmd := exec.CommandContext(t.Context(), "./suite", "-test.run", "TestGinkgoSuite", "-ginkgo.seed", "1", "-ginkgo.focus", focus, "-ginkgo.json-report", file)
+		cmd := exec.CommandContext(t.Context(), "./suite", "-test.run", "TestGinkgoSuite", "-ginkgo.seed", "1",
+			"-ginkgo.focus", focus, "-ginkgo.json-report", file)
 		// With RE_CLUSTER, the suite does not use other servers.
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=7.0", "REDIS_PORT="+port)
 		out, _ := cmd.CombinedOutput()

@@ -18,7 +18,8 @@ const timeTolerance = 60_000
 var timeUnits = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000}
 
 // unorderedCommands maps each command with an unordered reply to the number of RESP2 elements per entry.
-var unorderedCommands = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1, "hvals": 1, "hgetall": 2,
+var unorderedCommands = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1,
+	"hvals": 1, "hgetall": 2,
 	"geosearch": 1, "georadius": 1, "georadiusbymember": 1, "georadius_ro": 1, "georadiusbymember_ro": 1}
 
 // commandName returns the name of a command as it appears in the grammar.
@@ -77,7 +78,8 @@ func equivalent(args []string, want, got client.Value) bool {
 }
 
 func equal(a, b client.Value) bool {
-	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, equal)
+	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) &&
+		slices.EqualFunc(a.Elems, b.Elems, equal)
 }
 
 func timesClose(a, b client.Value, unit int64) bool {
@@ -96,7 +98,8 @@ func floatsClose(a, b client.Value, tolerance float64) bool {
 	if err1 == nil && err2 == nil {
 		return math.Abs(x-y) <= max(1e-14*math.Abs(x), tolerance)
 	}
-	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return floatsClose(a, b, tolerance) })
+	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) &&
+		slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return floatsClose(a, b, tolerance) })
 }
 
 // sorted sorts the elements of v in groups of width elements.
@@ -120,7 +123,8 @@ func stripVolatile(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {
 		e := &v.Elems[i]
-		if n := len(e.Elems); n >= 3 && e.Elems[0].Kind == client.Bulk && e.Elems[n-1].Kind == client.Int && e.Elems[n-2].Kind == client.Int {
+		if n := len(e.Elems); n >= 3 && e.Elems[0].Kind == client.Bulk && e.Elems[n-1].Kind == client.Int &&
+			e.Elems[n-2].Kind == client.Int {
 			e.Elems = slices.Clone(e.Elems)
 			e.Elems[n-2] = client.Value{Kind: client.Int}
 			continue

@@ -56,8 +56,10 @@ var families = map[string]string{"string": "s", "bitmap": "s", "list": "l", "set
 
 // creatingCommands create keys, and destructiveCommands remove data that other commands need.
 var (
-	creatingCommands    = split("set setrange setbit mset rpush lpush sadd hset zadd zincrby geoadd pfadd xadd xgroup~create xreadgroup")
-	destructiveCommands = split("del unlink getdel move rename renamenx expire pexpire expireat pexpireat getex ltrim xgroup~destroy spop zremrangebyrank restore")
+	creatingCommands = split("set setrange setbit mset rpush lpush sadd hset zadd zincrby geoadd pfadd xadd " +
+		"xgroup~create xreadgroup")
+	destructiveCommands = split("del unlink getdel move rename renamenx expire pexpire expireat pexpireat getex " +
+		"ltrim xgroup~destroy spop zremrangebyrank restore")
 )
 
 func listContains(list []string, c *Command) bool {
@@ -120,7 +122,8 @@ func (m *generator) generate(c *Command) Call {
 		m.family = pick(m, split("l t")) // SORT converts a Redis sorted set to a skiplist regardless of its size
 	case m.family == "":
 		m.family = pick(m, split("s l t z h g p x"))
-	case strings.Contains(m.command.Name, "lex"), m.command.Name == "zadd" && m.chance(0.3), m.command.Name == "zrem" && m.chance(0.3):
+	case strings.Contains(m.command.Name, "lex"), m.command.Name == "zadd" && m.chance(0.3),
+		m.command.Name == "zrem" && m.chance(0.3):
 		m.family = "y"
 	}
 	m.appendArgs(m.command.Args)
@@ -136,7 +139,8 @@ func (m *generator) appendArgs(list []Arg) {
 	}
 	// Adjacent options may appear in any order.
 	for i := 0; i+1 < len(list); i++ {
-		if list[i].Optional && list[i+1].Optional && startsWithToken(&list[i]) && startsWithToken(&list[i+1]) && m.chance(0.3) {
+		if list[i].Optional && list[i+1].Optional && startsWithToken(&list[i]) && startsWithToken(&list[i+1]) &&
+			m.chance(0.3) {
 			order[i], order[i+1] = order[i+1], order[i]
 		}
 	}
@@ -338,8 +342,14 @@ func (m *generator) corrupt() {
 
 // neverCorrupted lists the commands for which an extra or missing argument could block for a long time, use a lot of
 // memory, or make the result implementation-defined.
-var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": true, "bzpopmax": true, "blmove": true, "brpoplpush": true,
-	"blmpop": true, "bzmpop": true, "xread": true, "xreadgroup": true, "sort": true, "srandmember": true, "hrandfield": true,
-	"zrandmember": true, "setbit": true, "setrange": true, "bitfield": true, "xadd": true, "zrange": true, "zrangestore": true,
-	"expire": true, "pexpire": true, "expireat": true, "pexpireat": true, "setex": true, "psetex": true, "set": true, "getex": true,
-	"restore": true, "geosearchstore": true, "georadius": true, "georadiusbymember": true, "spop": true, "xclaim": true, "xautoclaim": true}
+var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": true, "bzpopmax": true, "blmove": true,
+	"brpoplpush": true,
+	"blmpop":     true, "bzmpop": true, "xread": true, "xreadgroup": true, "sort": true, "srandmember": true,
+	"hrandfield":  true,
+	"zrandmember": true, "setbit": true, "setrange": true, "bitfield": true, "xadd": true, "zrange": true,
+	"zrangestore": true,
+	"expire":      true, "pexpire": true, "expireat": true, "pexpireat": true, "setex": true, "psetex": true,
+	"set":     true,
+	"getex":   true,
+	"restore": true, "geosearchstore": true, "georadius": true, "georadiusbymember": true, "spop": true, "xclaim": true,
+	"xautoclaim": true}

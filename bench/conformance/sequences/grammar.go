@@ -34,7 +34,9 @@ type Command struct {
 type Grammar []Command
 
 // dataGroups lists the command groups that sequences are generated from.
-var dataGroups = []string{"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic"}
+var dataGroups = []string{
+	"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic",
+}
 
 // ReadGrammar builds a Grammar from the COMMAND DOCS of the server at addr.
 func ReadGrammar(addr string) (Grammar, error) {
@@ -63,7 +65,8 @@ func appendCommands(g Grammar, docs client.Value) Grammar {
 			continue
 		}
 		name := strings.ReplaceAll(string(docs.Elems[i].Text), "|", " ")
-		g = append(g, Command{name, strings.Fields(strings.ToUpper(name)), string(field(doc, "group").Text), readArgs(field(doc, "arguments"))})
+		g = append(g, Command{name, strings.Fields(strings.ToUpper(name)), string(field(doc, "group").Text),
+			readArgs(field(doc, "arguments"))})
 	}
 	return g
 }

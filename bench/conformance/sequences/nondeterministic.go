@@ -138,7 +138,8 @@ func checkPop(redis, troupe requester, args []string) string {
 		}
 	}
 	if len(after)+len(popped) != len(before) {
-		return fmt.Sprintf("troupe: set had %d members, %d were popped, but %d remain", len(before), len(popped), len(after))
+		return fmt.Sprintf("troupe: set had %d members, %d were popped, but %d remain",
+			len(before), len(popped), len(after))
 	}
 	if len(after) == 0 || len(popped) == 0 {
 		return ""

@@ -115,14 +115,16 @@ func (m *Comparer) Run(seq Sequence) (*Difference, error) {
 	for from := 0; from < len(seq.Calls); {
 		end := from + 1
 		if first := &seq.Calls[from]; first.Inner != nil || !isNondeterministic(first.Args) {
-			for end < len(seq.Calls) && end < from+maxPipeline && seq.Calls[end].Node == first.Node && !isNondeterministic(seq.Calls[end].Args) {
+			for end < len(seq.Calls) && end < from+maxPipeline && seq.Calls[end].Node == first.Node &&
+				!isNondeterministic(seq.Calls[end].Args) {
 				end++
 			}
 			if d := m.runPipeline(seq.Calls[from:end]); d != nil {
 				d.Call += from
 				return d, m.err()
 			}
-		} else if diff := checkerFor(first.Args)(m.redis.requester(first.Node), m.troupe.requester(first.Node), first.Args); diff != "" {
+		} else if diff := checkerFor(first.Args)(m.redis.requester(first.Node), m.troupe.requester(first.Node),
+			first.Args); diff != "" {
 			return &Difference{from, diff}, m.err()
 		}
 		from = end
@@ -134,7 +136,8 @@ func (m *Comparer) Run(seq Sequence) (*Difference, error) {
 }
 
 func containsSort(c Call) bool {
-	return slices.ContainsFunc(c.Inner, containsSort) || len(c.Args) > 0 && strings.HasPrefix(strings.ToLower(c.Args[0]), "sort")
+	return slices.ContainsFunc(c.Inner, containsSort) ||
+		len(c.Args) > 0 && strings.HasPrefix(strings.ToLower(c.Args[0]), "sort")
 }
 
 // err returns the connection errors that make the Comparer unusable, if any.
@@ -144,7 +147,8 @@ func (m *Comparer) err() error { return errors.Join(m.redis.err, m.troupe.err) }
 func (m *Comparer) prepare(setup [][2]string) error {
 	for _, pair := range slices.Concat(defaults, setup) {
 		for _, s := range []*server{m.redis, m.troupe} {
-			if current := s.requester(0)("CONFIG", "GET", pair[0]); len(current.Elems) == 2 && string(current.Elems[1].Text) == pair[1] {
+			if current := s.requester(0)("CONFIG", "GET", pair[0]); len(current.Elems) == 2 &&
+				string(current.Elems[1].Text) == pair[1] {
 				continue
 			}
 			if v := s.requester(0)("CONFIG", "SET", pair[0], pair[1]); v.Kind != client.Simple {
@@ -180,7 +184,8 @@ func (m *Comparer) runPipeline(calls []Call) *Difference {
 // equivalent extends the package-level equivalent to ignore a side effect of SORT: Redis converts sorted sets to
 // skiplists regardless of their size, which is not guaranteed behaviour.
 func (m *Comparer) equivalent(args []string, want, got client.Value) bool {
-	converted := m.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" && string(got.Text) == "listpack"
+	converted := m.hasSort && commandName(args) == "object encoding" && string(want.Text) == "skiplist" &&
+		string(got.Text) == "listpack"
 	return converted || equivalent(args, want, got)
 }
 
@@ -240,7 +245,8 @@ func (m *Comparer) compareKeys() string {
 		wants, gots := m.redis.pipeline(queries), m.troupe.pipeline(queries)
 		for i, line := range queries {
 			if !m.equivalent(line, wants[i], gots[i]) {
-				return "database " + db + ", " + FormatCommand(line) + "\n" + formatDiff(wants[i], gots[i]) + m.diffContents(db, line)
+				return "database " + db + ", " + FormatCommand(line) + "\n" + formatDiff(wants[i], gots[i]) +
+					m.diffContents(db, line)
 			}
 		}
 	}
@@ -274,7 +280,8 @@ func inspectCommands(key string) [][]string {
 }
 
 // readCommands maps each type to the command that reads a whole value.
-var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"}, "hash": {"HGETALL"},
+var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"},
+	"hash": {"HGETALL"},
 	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"}}
 
 // diffContents shows both servers' values of the key that query found to be different.
@@ -291,5 +298,6 @@ func (m *Comparer) diffContents(db string, query []string) string {
 		return ""
 	}
 	commands[1] = append([]string{read[0], key}, read[1:]...)
-	return "\n" + FormatCommand(commands[1]) + "\n" + formatDiff(m.redis.pipeline(commands)[1], m.troupe.pipeline(commands)[1])
+	return "\n" + FormatCommand(commands[1]) + "\n" +
+		formatDiff(m.redis.pipeline(commands)[1], m.troupe.pipeline(commands)[1])
 }

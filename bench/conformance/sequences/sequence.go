@@ -37,16 +37,19 @@ type Sequence struct {
 }
 
 // defaults holds Redis's default for every setting used in setups.
-var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-listpack-value", "64"}, {"zset-max-listpack-entries", "128"},
+var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-listpack-value", "64"},
+	{"zset-max-listpack-entries", "128"},
 	{"zset-max-listpack-value", "64"}, {"set-max-intset-entries", "512"}, {"list-max-listpack-size", "-2"},
 	{"stream-node-max-entries", "100"}, {"stream-node-max-bytes", "4096"}, {"hll-sparse-max-bytes", "3000"}}
 
 // setups lower the limits on collection length or element size, so that collections change their encoding early.
 var setups = [][][2]string{
 	nil,
-	{{"hash-max-listpack-entries", "4"}, {"zset-max-listpack-entries", "4"}, {"set-max-intset-entries", "4"}, {"list-max-listpack-size", "4"},
+	{{"hash-max-listpack-entries", "4"}, {"zset-max-listpack-entries", "4"}, {"set-max-intset-entries", "4"},
+		{"list-max-listpack-size", "4"},
 		{"stream-node-max-entries", "4"}, {"hll-sparse-max-bytes", "40"}},
-	{{"hash-max-listpack-value", "8"}, {"zset-max-listpack-value", "8"}, {"list-max-listpack-size", "-1"}, {"stream-node-max-bytes", "100"}},
+	{{"hash-max-listpack-value", "8"}, {"zset-max-listpack-value", "8"}, {"list-max-listpack-size", "-1"},
+		{"stream-node-max-bytes", "100"}},
 }
 
 // seedsPerSetup is the number of consecutive seeds that share a setup, because reconfiguring a cluster is slow compared
@@ -121,7 +124,9 @@ func (c *Call) String() string {
 func FormatCommand(args []string) string {
 	quoted := make([]string, len(args))
 	for i, w := range args {
-		if quoted[i] = w; w == "" || strings.ContainsFunc(w, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"'\%$`, r) }) {
+		if quoted[i] = w; w == "" || strings.ContainsFunc(w, func(r rune) bool {
+			return r <= ' ' || r > '~' || strings.ContainsRune(`"'\%$`, r)
+		}) {
 			quoted[i] = quote(w)
 		}
 	}

@@ -80,13 +80,17 @@ func simplifications(c *Call) []func(*Call) *Call {
 	}
 	for i := len(c.Inner) - 1; i >= 0; i-- {
 		out = append(out, func(c *Call) *Call {
-			return changed(c, len(c.Inner) > 1 && i < len(c.Inner), func(c *Call) { c.Inner = slices.Delete(slices.Clone(c.Inner), i, i+1) })
+			return changed(c, len(c.Inner) > 1 && i < len(c.Inner), func(c *Call) {
+				c.Inner = slices.Delete(slices.Clone(c.Inner), i, i+1)
+			})
 		})
 	}
 	for i := len(c.Args) - 1; i > 1; i-- {
 		for _, n := range []int{1, 2} {
 			out = append(out, func(c *Call) *Call {
-				return changed(c, i+n <= len(c.Args), func(c *Call) { c.Args = slices.Delete(slices.Clone(c.Args), i, i+n) })
+				return changed(c, i+n <= len(c.Args), func(c *Call) {
+					c.Args = slices.Delete(slices.Clone(c.Args), i, i+n)
+				})
 			})
 		}
 	}

@@ -87,8 +87,10 @@ func makePayloads(addr string) ([]string, error) {
 	}
 	var out []string
 	for i, create := range [][]string{
-		{"SET", "k", "12"}, {"SET", "k", "text"}, {"RPUSH", "k", "a", "1"}, withManyElements("RPUSH", "k"), {"SADD", "k", "1", "2"}, {"SADD", "k", "a"},
-		withManyElements("SADD", "k"), {"HSET", "k", "a", "1"}, withManyElements("HSET", "k"), {"ZADD", "k", "1", "a", "2", "b"}, withManyElements("ZADD", "k"),
+		{"SET", "k", "12"}, {"SET", "k", "text"}, {"RPUSH", "k", "a", "1"}, withManyElements("RPUSH", "k"),
+		{"SADD", "k", "1", "2"}, {"SADD", "k", "a"},
+		withManyElements("SADD", "k"), {"HSET", "k", "a", "1"}, withManyElements("HSET", "k"),
+		{"ZADD", "k", "1", "a", "2", "b"}, withManyElements("ZADD", "k"),
 		{"PFADD", "k", "a", "b"}, {"XADD", "k", "1-1", "a", "1"},
 	} {
 		if _, err := c.Do(replyTimeout, create...); err != nil {

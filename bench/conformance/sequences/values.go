@@ -14,6 +14,7 @@ var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 922337
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
 
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 var (
 	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
 	geoMembers = pool{split("a b c d"), []string{"none", ""}}
@@ -22,25 +23,40 @@ var (
 	sampleCounts = pool{split("0 1 2 3 5 -1 -2 -7 100"), split("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
 	// No value is out of range, because that leaves error state behind in redis-server, which can make its next SORT
 	// fail.
-	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"), append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
+	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"),
+		append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
 		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
-		"", " 1", "1 ")}
+			"", " 1", "1 ")}
 	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.odd}
-	lexBounds   = pool{append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), "")}
+	lexBounds   = pool{
+		append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), ""),
+	}
 	// Offsets are small, because writing at an offset allocates the value up to it.
-	offsets         = pool{split("0 1 2 3 7 8 9 15 31 64 100 400"), split("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
-	bitOffsets      = pool{split("0 1 2 3 7 8 9 15 31 64 100 400 3000"), split("-1 4294967296 9223372036854775807 -9223372036854775808 abc 1.0")}
-	bitfieldOffsets = pool{append(split("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), split("-1 #-1 #9223372036854775807 4294967296 # abc")}
-	indexBounds     = pool{split("0 -1 0 -1 1 2 3 -2 -3 10 -100 100"), edgeIntegers}
-	members         = pool{split("a b c d 1 2 3 4 5 a b c 1 2 3 "), append(split(`007 3.5 1e3 32767 32768 -32769 2147483648 -9223372036854775808 9223372036854775807
-		9223372036854775808 nan word-of-some-length `), "", "\x00\xff\r\n", strings.Repeat("long", 17), strings.Repeat("m", 64), strings.Repeat("n", 65))}
-	texts = pool{append(split("a 1 0 10 hello 12345 foobar 3.5 ohmytext mynewtext 1 2 -7 100 1.25 3"), "some text"), append(append(split("-0 1e3 inf"), edgeIntegers...),
-		strings.Repeat("x", 44), strings.Repeat("x", 45), strings.Repeat("ab\x00", 100), "\xff\xf0\x00")}
-	patterns      = pool{split("* s* *1 [a-c]? ?1 [^a]* h* t[12] 1* z?"), append(split(`[ [] [a \ \* a*b*c*d* [z-a] [^] [\]] **** \\`), "")}
-	sortPatterns  = pool{split("s* h*->a h*->b nosort none* l* # z*->x"), split("* -> *-> s1 #* h*->")}
-	longitude     = pool{split("13.361389 15.087269 2.3488 0 -122.4194 179.9 -180 13.5 14 -73.9857"), split("180 181 -180.1 nan inf abc 0x10")}
-	latitude      = pool{split("38.115556 37.502669 48.8534 0 37.7749 -85.05112878 85 38 37 40.7484"), split("85.05112878 85.06 90 nan -inf abc")}
-	radius        = pool{split("200000 5000000 1000 20000000 0 300.5 20000 3000000"), split("-1 nan inf abc 1e-5 1e300")}
+	offsets = pool{split("0 1 2 3 7 8 9 15 31 64 100 400"),
+		split("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
+	bitOffsets = pool{split("0 1 2 3 7 8 9 15 31 64 100 400 3000"),
+		split("-1 4294967296 9223372036854775807 -9223372036854775808 abc 1.0")}
+	bitfieldOffsets = pool{
+		append(split("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), split("-1 #-1 #9223372036854775807 4294967296 # abc"),
+	}
+	indexBounds = pool{split("0 -1 0 -1 1 2 3 -2 -3 10 -100 100"), edgeIntegers}
+	members     = pool{split("a b c d 1 2 3 4 5 a b c 1 2 3 "),
+		append(split(`007 3.5 1e3 32767 32768 -32769 2147483648 -9223372036854775808 9223372036854775807
+		9223372036854775808 nan word-of-some-length `), "", "\x00\xff\r\n", strings.Repeat("long", 17),
+			strings.Repeat("m", 64), strings.Repeat("n", 65))}
+	texts = pool{append(split("a 1 0 10 hello 12345 foobar 3.5 ohmytext mynewtext 1 2 -7 100 1.25 3"), "some text"),
+		append(append(split("-0 1e3 inf"), edgeIntegers...),
+			strings.Repeat("x", 44), strings.Repeat("x", 45), strings.Repeat("ab\x00", 100), "\xff\xf0\x00")}
+	patterns = pool{split("* s* *1 [a-c]? ?1 [^a]* h* t[12] 1* z?"),
+		append(split(`[ [] [a \ \* a*b*c*d* [z-a] [^] [\]] **** \\`), "")}
+	sortPatterns = pool{split("s* h*->a h*->b nosort none* l* # z*->x"), split("* -> *-> s1 #* h*->")}
+	longitude    = pool{split("13.361389 15.087269 2.3488 0 -122.4194 179.9 -180 13.5 14 -73.9857"),
+		split("180 181 -180.1 nan inf abc 0x10")}
+	latitude = pool{split("38.115556 37.502669 48.8534 0 37.7749 -85.05112878 85 38 37 40.7484"),
+		split("85.05112878 85.06 90 nan -inf abc")}
+	radius = pool{
+		split("200000 5000000 1000 20000000 0 300.5 20000 3000000"), split("-1 nan inf abc 1e-5 1e300"),
+	}
 	idleTimes     = pool{split("0 0 0 1000000"), split("-1 abc 9223372036854775807 -9223372036854775808 1.0")}
 	durations     = pool{split("0.001 0.002"), split("-1 abc nan -0.1")}
 	blockTimeouts = pool{split("1 2"), split("-1 abc 1.0")}
@@ -52,9 +68,11 @@ var (
 var values = map[string]pool{
 	"integer": integers, "double": doubles, "string": members, "pattern": patterns,
 
-	"value": texts, "min": scoreBounds, "max": scoreBounds, "start": indexBounds, "stop": indexBounds, "end": indexBounds,
+	"value": texts, "min": scoreBounds, "max": scoreBounds, "start": indexBounds, "stop": indexBounds,
+	"end":       indexBounds,
 	"longitude": longitude, "latitude": latitude, "radius": radius, "width": radius, "height": radius,
-	"timeout": durations, "min-idle-time": idleTimes, "group": groupNames, "groupname": groupNames, "consumer": consumers, "consumername": consumers,
+	"timeout": durations, "min-idle-time": idleTimes, "group": groupNames, "groupname": groupNames,
+	"consumer": consumers, "consumername": consumers,
 	"encoding":  {split("u1 u8 i8 u16 i5 i64 u63 u2 i16 i32"), split("u64 i65 u0 i0 x8 u i abc u-1 U8 i1")},
 	"operation": {split("AND OR XOR NOT and"), split("NAND abc")},
 	"type":      {split("string list set zset hash stream"), split("abc STRING")},
@@ -63,21 +81,34 @@ var values = map[string]pool{
 	"frequency": {split("0 1 255"), split("256 -1 abc")},
 
 	"destination-db":    {split("1 1 0"), split("16 -1 abc")},
-	"srandmember count": sampleCounts, "hrandfield count": sampleCounts, "zrandmember count": sampleCounts, "spop count": sampleCounts,
-	"xgroup create entries_read": {split("0 1 2 5 -1"), edgeIntegers}, "xgroup setid entries_read": {split("0 1 2 5 -1"), edgeIntegers},
-	"geoadd member": geoMembers, "geodist member1": geoMembers, "geodist member2": geoMembers, "geosearch member": geoMembers, "geosearchstore member": geoMembers,
-	"georadiusbymember member": geoMembers, "georadiusbymember_ro member": geoMembers, "geopos member": geoMembers, "geohash member": geoMembers,
-	"geosearch count": counts, "geosearchstore count": counts, "georadius count": counts, "georadiusbymember count": counts,
-	"georadius_ro count": counts, "georadiusbymember_ro count": counts, "lmpop count": counts, "zmpop count": counts, "blmpop count": counts,
+	"srandmember count": sampleCounts, "hrandfield count": sampleCounts, "zrandmember count": sampleCounts,
+	"spop count":                 sampleCounts,
+	"xgroup create entries_read": {split("0 1 2 5 -1"), edgeIntegers},
+	"xgroup setid entries_read":  {split("0 1 2 5 -1"), edgeIntegers},
+	"geoadd member":              geoMembers, "geodist member1": geoMembers, "geodist member2": geoMembers,
+	"geosearch member": geoMembers, "geosearchstore member": geoMembers,
+	"georadiusbymember member": geoMembers, "georadiusbymember_ro member": geoMembers, "geopos member": geoMembers,
+	"geohash member":  geoMembers,
+	"geosearch count": counts, "geosearchstore count": counts, "georadius count": counts,
+	"georadiusbymember count": counts,
+	"georadius_ro count":      counts, "georadiusbymember_ro count": counts, "lmpop count": counts,
+	"zmpop count":  counts,
+	"blmpop count": counts,
 	// A large count might allocate more memory than is available.
-	"bzmpop count": counts, "xautoclaim count": {split("1 2 3 10"), split("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")},
-	"lpos len":        {split("0 1 2 10 100"), edgeIntegers},
-	"setrange offset": offsets, "setbit offset": bitOffsets, "getbit offset": bitOffsets, "setbit value": {split("0 1"), split("2 -1 abc")},
-	"bitfield offset": bitfieldOffsets, "bitfield_ro offset": bitfieldOffsets, "bitpos bit": {split("0 1"), split("2 -1 abc")},
-	"zrangebylex min": lexBounds, "zrangebylex max": lexBounds, "zrevrangebylex min": lexBounds, "zrevrangebylex max": lexBounds,
-	"zremrangebylex min": lexBounds, "zremrangebylex max": lexBounds, "zlexcount min": lexBounds, "zlexcount max": lexBounds,
-	"zrange start": indexBounds, "zrange stop": indexBounds, "zrangestore min": indexBounds, "zrangestore max": indexBounds,
-	"sort pattern": sortPatterns, "sort_ro pattern": sortPatterns, "setrange value": texts, "getset value": texts,
+	"bzmpop count":     counts,
+	"xautoclaim count": {split("1 2 3 10"), split("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")},
+	"lpos len":         {split("0 1 2 10 100"), edgeIntegers},
+	"setrange offset":  offsets, "setbit offset": bitOffsets, "getbit offset": bitOffsets,
+	"setbit value":    {split("0 1"), split("2 -1 abc")},
+	"bitfield offset": bitfieldOffsets, "bitfield_ro offset": bitfieldOffsets,
+	"bitpos bit":      {split("0 1"), split("2 -1 abc")},
+	"zrangebylex min": lexBounds, "zrangebylex max": lexBounds, "zrevrangebylex min": lexBounds,
+	"zrevrangebylex max": lexBounds,
+	"zremrangebylex min": lexBounds, "zremrangebylex max": lexBounds, "zlexcount min": lexBounds,
+	"zlexcount max": lexBounds,
+	"zrange start":  indexBounds, "zrange stop": indexBounds, "zrangestore min": indexBounds,
+	"zrangestore max": indexBounds,
+	"sort pattern":    sortPatterns, "sort_ro pattern": sortPatterns, "setrange value": texts, "getset value": texts,
 	"xread milliseconds": blockTimeouts, "xreadgroup milliseconds": blockTimeouts, "xclaim ms": idleTimes,
 	"xadd value": members, "hset value": texts, "lpos rank": {split("1 1 2 -1 -2 3"), edgeIntegers},
 	"xadd count": {split("0 1 100"), split("-1 abc")}, "xtrim count": {split("0 1 100"), split("-1 abc")},
@@ -198,7 +229,8 @@ func (m *generator) id() string {
 		}
 	}
 	if m.chance(0.08) {
-		return pick(m, split("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 18446744073709551615-18446744073709551615 1-abc 0-1"))
+		return pick(m, split("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 "+
+			"18446744073709551615-18446744073709551615 1-abc 0-1"))
 	}
 	if len(m.ids) == 0 || m.chance(0.15) {
 		return "0"

@@ -60,7 +60,8 @@ func startServer(t testing.TB, bin string, args []string) *Server {
 	t.Helper()
 	port := freePort(t)
 	// Set the cluster bus port explicitly, because the default one might not be free.
-	base := []string{"--port", strconv.Itoa(port), "--cluster-port", strconv.Itoa(freePort(t)), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"}
+	base := []string{"--port", strconv.Itoa(port), "--cluster-port", strconv.Itoa(freePort(t)), "--bind", "127.0.0.1",
+		"--save", "", "--appendonly", "no"}
 	// A config file must come first, and replaces the other flags.
 	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") {
 		base, args = []string{args[0], "--port", strconv.Itoa(port)}, args[1:]

@@ -47,7 +47,9 @@ func (d Builtin) Open(ctx context.Context, job Job) (Session, error) {
 	})
 }
 
-func (d Builtin) open(ctx context.Context, job Job, t *workload.Template, r *routes, sources func(int) *workload.Sources) (*session, error) {
+func (d Builtin) open(
+	ctx context.Context, job Job, t *workload.Template, r *routes, sources func(int) *workload.Sources,
+) (*session, error) {
 	newLoop := d.loops
 	if newLoop == nil {
 		newLoop = platformLoop
@@ -192,7 +194,9 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 }
 
 // prefill sends count requests with numbers from the given source.
-func (d Builtin) prefill(ctx context.Context, job Job, fill workload.Prefill, r *routes, count uint64, numbers workload.Source) (Outcome, error) {
+func (d Builtin) prefill(
+	ctx context.Context, job Job, fill workload.Prefill, r *routes, count uint64, numbers workload.Source,
+) (Outcome, error) {
 	template := workload.Compile(fill.Request, int(min(prefillPipeline, count)))
 	s, err := d.open(ctx, job, template, r, func(int) *workload.Sources {
 		sources := job.Shape.Sources(0, 1)

@@ -117,4 +117,5 @@ func (q *quota) reserve(n int, now time.Time) bool {
 const stallTimeout = 30 * time.Second
 
 // errStalled reports that no data arrived for stallTimeout.
-var errStalled = fmt.Errorf("no data received for %v with requests outstanding; check the server, or lower --clients or --pipelines", stallTimeout)
+var errStalled = fmt.Errorf("no data received for %v with requests outstanding; check the server, or lower --clients "+
+	"or --pipelines", stallTimeout)

@@ -43,7 +43,9 @@ func (l *goroutineLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *
 	return errors.Join(errs...)
 }
 
-func (l *goroutineLoop) drive(c net.Conn, p *pipe, q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error {
+func (l *goroutineLoop) drive(
+	c net.Conn, p *pipe, q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram,
+) error {
 	buf := make([]byte, readBuffer)
 	for !stop.Load() && q.reserve(p.template.Requests, time.Now()) {
 		l.mu.Lock()
@@ -60,7 +62,9 @@ func (l *goroutineLoop) drive(c net.Conn, p *pipe, q *quota, stop *atomic.Bool, 
 }
 
 // await reads until all replies to the pipeline have arrived or the round is stopped.
-func (l *goroutineLoop) await(c net.Conn, p *pipe, buf []byte, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error {
+func (l *goroutineLoop) await(
+	c net.Conn, p *pipe, buf []byte, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram,
+) error {
 	quietSince := time.Now()
 	for !stop.Load() {
 		if err := c.SetReadDeadline(time.Now().Add(stopPoll)); err != nil {

@@ -163,7 +163,8 @@ func (l *epollLoop) write(i int) error {
 	if len(p.unsent) > 0 {
 		wanted |= unix.EPOLLOUT
 	}
-	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Events: wanted, Fd: int32(fd)}); err != nil {
+	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, fd,
+		&unix.EpollEvent{Events: wanted, Fd: int32(fd)}); err != nil {
 		return fmt.Errorf("updating epoll events: %w", err)
 	}
 	return nil

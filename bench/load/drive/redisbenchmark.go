@@ -43,10 +43,12 @@ func (RedisBenchmark) Supports(job Job) bool {
 func (d RedisBenchmark) Open(_ context.Context, job Job) (Session, error) {
 	path, err := exec.LookPath(d.Path)
 	if err != nil {
-		return nil, fmt.Errorf("--driver redis-benchmark needs %s; install redis-tools (apt-get install redis-tools) or use --driver builtin (%w)", d.Path, err)
+		return nil, fmt.Errorf("--driver redis-benchmark needs %s; install redis-tools (apt-get install redis-tools) "+
+			"or use --driver builtin (%w)", d.Path, err)
 	}
 	if !d.Supports(job) {
-		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, because that needs several commands, several addresses or a hash tag; use --driver builtin", job.Workload.Name, job.addresses())
+		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, because that needs several commands, several "+
+			"addresses or a hash tag; use --driver builtin", job.Workload.Name, job.addresses())
 	}
 	return benchmarkSession{path: path, job: job}, nil
 }
@@ -87,7 +89,8 @@ func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, erro
 		return Outcome{}, cause
 	}
 	if err != nil {
-		return Outcome{}, fmt.Errorf("redis-benchmark for %s at %s: %w: %s", s.job.Workload.Name, s.job.Endpoints[0].Addr, err, bytes.TrimSpace(stderr.Bytes()))
+		return Outcome{}, fmt.Errorf("redis-benchmark for %s at %s: %w: %s",
+			s.job.Workload.Name, s.job.Endpoints[0].Addr, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	out, err := parseBenchmark(stdout.String())
 	if err != nil {

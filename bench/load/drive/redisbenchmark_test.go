@@ -43,7 +43,8 @@ func TestParseBenchmark(t *testing.T) {
 	}
 	want := Outcome{
 		Elapsed: 40 * time.Millisecond,
-		Latency: Latency{P50: 199 * time.Microsecond, P99: 390 * time.Microsecond, P999: 800 * time.Microsecond, Max: 903 * time.Microsecond},
+		Latency: Latency{P50: 199 * time.Microsecond, P99: 390 * time.Microsecond, P999: 800 * time.Microsecond,
+			Max: 903 * time.Microsecond},
 	}
 	if out != want {
 		t.Fatalf("%+v", out)
@@ -98,10 +99,12 @@ func TestBenchmarkArguments(t *testing.T) {
 func TestBenchmarkFailuresAreReported(t *testing.T) {
 	job := jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1)
 	s := open(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
-	if _, err := s.Round(context.Background(), Limit{Requests: 10}); err == nil || !strings.Contains(err.Error(), "Error from server: OOM") {
+	if _, err := s.Round(context.Background(), Limit{Requests: 10}); err == nil ||
+		!strings.Contains(err.Error(), "Error from server: OOM") {
 		t.Fatalf("%v", err)
 	}
-	if _, err := s.Round(context.Background(), Limit{Duration: time.Second}); err == nil || !strings.Contains(err.Error(), "--requests") {
+	if _, err := s.Round(context.Background(), Limit{Duration: time.Second}); err == nil ||
+		!strings.Contains(err.Error(), "--requests") {
 		t.Fatalf("%v", err)
 	}
 	_, err := RedisBenchmark{Path: "no-such-benchmark"}.Open(context.Background(), job)

@@ -36,7 +36,8 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	r := &routes{space: k.Space}
 	var weights []int
 	for node, e := range job.primaries() {
-		first, err := newSlotFilter(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node, unlimitedDraws)
+		first, err := newSlotFilter(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node,
+			unlimitedDraws)
 		if err != nil {
 			return nil, err
 		}

@@ -51,7 +51,8 @@ func (f *fakeCluster) slots() string {
 		}
 		ranges++
 		host, port, _ := strings.Cut(s.Addr, ":")
-		fmt.Fprintf(&b, "*3\r\n:%d\r\n:%d\r\n*3\r\n$%d\r\n%s\r\n:%s\r\n$2\r\nid\r\n", edges[i], edges[i+1]-1, len(host), host, port)
+		fmt.Fprintf(&b, "*3\r\n:%d\r\n:%d\r\n*3\r\n$%d\r\n%s\r\n:%s\r\n$2\r\nid\r\n",
+			edges[i], edges[i+1]-1, len(host), host, port)
 	}
 	return fmt.Sprintf("*%d\r\n%s", ranges, b.String())
 }

@@ -160,7 +160,8 @@ func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan s
 	for {
 		select {
 		case <-done:
-			if last := r.finishSecond(); last.Errors > 0 || last.Requests > 0 && (reported == 0 || last.At-reported > minFinalInterval) {
+			if last := r.finishSecond(); last.Errors > 0 ||
+				last.Requests > 0 && (reported == 0 || last.At-reported > minFinalInterval) {
 				each(last)
 			}
 			return

@@ -51,7 +51,8 @@ func TestSteadyAccountsForEveryScheduledRequest(t *testing.T) {
 	if len(seconds) < 1 || total.Latency.P50 <= 0 || total.Latency.Max < total.Latency.P99 {
 		t.Fatalf("%+v in %d seconds", total, len(seconds))
 	}
-	if a, b := len(server.Commands("SET")), len(server.Commands("INCR")); a == 0 || b == 0 || int64(a+b) != total.Requests {
+	if a, b := len(server.Commands("SET")), len(server.Commands("INCR")); a == 0 || b == 0 ||
+		int64(a+b) != total.Requests {
 		t.Fatalf("%d SET and %d INCR of %d", a, b, total.Requests)
 	}
 }
@@ -96,7 +97,8 @@ func TestSteadyCountsErrorsAndMisses(t *testing.T) {
 	})
 	total, _, texts := runSteady(t, steadyFor(300*time.Millisecond, 300, jobFor(t, server.Addr, "GET", 1, 1, 1)))
 	third := total.Requests / 3
-	if total.Requests < 6 || total.Errors < third || total.Errors > third+1 || total.Misses < third || total.Misses > third+1 {
+	if total.Requests < 6 || total.Errors < third || total.Errors > third+1 || total.Misses < third ||
+		total.Misses > third+1 {
 		t.Fatalf("%+v", total)
 	}
 	if !strings.Contains(texts, "CLUSTERDOWN gone") || strings.Contains(texts, "\n") {

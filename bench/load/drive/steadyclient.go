@@ -53,7 +53,8 @@ func (r *steadyRun) newClient(number int) *steadyClient {
 	}
 	c.buf = bytes.Clone(c.template.Bytes)
 	if r.Rate > 0 {
-		c.interval = time.Duration(float64(r.Jobs[0].Clients*c.template.Requests) / float64(r.Rate) * float64(time.Second))
+		c.interval = time.Duration(
+			float64(r.Jobs[0].Clients*c.template.Requests) / float64(r.Rate) * float64(time.Second))
 	}
 	return c
 }
@@ -225,7 +226,8 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 // counts at most one error per request, even for a transaction.
 func (c *steadyClient) recordReplies(requests int, took time.Duration) {
 	if text := c.counter.FirstError; text != "" {
-		c.load.recordFailure(0, fmt.Errorf("%s at %s: %w", c.load.Jobs[c.job].Workload.Name, c.addr, errorWithHint(text)))
+		c.load.recordFailure(0,
+			fmt.Errorf("%s at %s: %w", c.load.Jobs[c.job].Workload.Name, c.addr, errorWithHint(text)))
 		c.moved = c.moved || strings.HasPrefix(text, "MOVED")
 		c.counter.FirstError = ""
 	}

@@ -68,9 +68,15 @@ type panel struct {
 
 func panels() []panel {
 	return []panel{
-		{"CPU µs per command", func(r Round) float64 { return r.CPUMicros }, formatSignificant, func(r Ratios) float64 { return r.CPU }},
-		{"requests per second", func(r Round) float64 { return r.OpsPerSecond }, formatCompact, func(r Ratios) float64 { return r.OpsPerSecond }},
-		{"p99 latency, ms", func(r Round) float64 { return r.P99Micros / 1000 }, formatSignificant, func(r Ratios) float64 { return r.P99 }},
+		{"CPU µs per command", func(r Round) float64 { return r.CPUMicros }, formatSignificant, func(r Ratios) float64 {
+			return r.CPU
+		}},
+		{"requests per second", func(r Round) float64 { return r.OpsPerSecond }, formatCompact, func(r Ratios) float64 {
+			return r.OpsPerSecond
+		}},
+		{"p99 latency, ms", func(r Round) float64 {
+			return r.P99Micros / 1000
+		}, formatSignificant, func(r Ratios) float64 { return r.P99 }},
 	}
 }
 
@@ -92,7 +98,8 @@ func (r *Report) writeChart(w io.Writer, name string) error {
 }
 
 func (r *Report) layout() chart {
-	c := chart{Width: chartWidth, Title: "troupe bench: " + r.Target.Addr, Subtitle: r.Started.UTC().Format("2006-01-02 15:04 UTC")}
+	c := chart{Width: chartWidth, Title: "troupe bench: " + r.Target.Addr,
+		Subtitle: r.Started.UTC().Format("2006-01-02 15:04 UTC")}
 	for i, p := range r.Peers {
 		if i == 0 {
 			c.Subtitle += ", medians; ratios are target / peer"
@@ -107,9 +114,11 @@ func (r *Report) layout() chart {
 			name = append(name[:chartLabelChars-1], '…')
 		}
 		y := chartHeaderHeight + float64(i)*rowHeight + chartBarHeight - 3
-		c.Labels = append(c.Labels, label{X: chartMargin, Y: y, Text: fmt.Sprintf("%s P=%d", string(name), row.Pipeline)})
+		c.Labels = append(c.Labels,
+			label{X: chartMargin, Y: y, Text: fmt.Sprintf("%s P=%d", string(name), row.Pipeline)})
 	}
-	x, width := float64(chartMargin+chartLabelWidth), float64(chartWidth-2*chartMargin-chartLabelWidth)/float64(len(panels()))
+	x, width :=
+		float64(chartMargin+chartLabelWidth), float64(chartWidth-2*chartMargin-chartLabelWidth)/float64(len(panels()))
 	for i, p := range panels() {
 		c.addPanel(p, r.Rows, x+float64(i)*width, width-chartValueWidth, rowHeight)
 	}
@@ -172,6 +181,7 @@ const peerClasses = 3
 // peerClass returns the CSS class of the i-th peer's bars.
 func peerClass(i int) string { return fmt.Sprintf("peer%d", i%peerClasses) }
 
+//nolint:lll // The lines of a raw string literal cannot be wrapped.
 var chartTemplate = template.Must(template.New("chart").Parse(`
 {{- define "svg" -}}
 <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {{.Width}} {{.Height}}" width="100%" style="max-width:1200px;display:block;margin:auto" font-family="system-ui, sans-serif" font-size="12">

@@ -148,7 +148,8 @@ func (r *Row) Add(peer string, rounds []Round) {
 
 // NewRow returns a row with the target's rounds and their medians.
 func NewRow(workload string, pipeline int, driver string, target []Round) Row {
-	return Row{Workload: workload, Pipeline: pipeline, Driver: driver, Target: Side{Rounds: target, Median: medianRound(target)}}
+	return Row{Workload: workload, Pipeline: pipeline, Driver: driver,
+		Target: Side{Rounds: target, Median: medianRound(target)}}
 }
 
 // NewMemory returns a measurement with the target's footprint and its cost per key or connection.

@@ -32,7 +32,8 @@ func TestMedian(t *testing.T) {
 }
 
 func round(ops float64) Round {
-	return Round{Requests: 100, Seconds: 1, OpsPerSecond: ops, CPUMicros: ops / 10, P50Micros: 1000, P99Micros: 2000, P999Micros: 3000, RSSBytes: 10 << 20}
+	return Round{Requests: 100, Seconds: 1, OpsPerSecond: ops, CPUMicros: ops / 10, P50Micros: 1000, P99Micros: 2000,
+		P999Micros: 3000, RSSBytes: 10 << 20}
 }
 
 func row(name string, pipeline int, target, peer []Round) Row {
@@ -50,8 +51,12 @@ func sample() *Report {
 		Format:  FormatVersion,
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		Machine: Machine{OS: "linux", Arch: "amd64", CPUs: 2, Go: "go1.26"},
-		Target:  Server{Name: "target", Addr: "127.0.0.1:7000", Version: "troupe 1", PIDs: []int{12}, CPUSource: "kernel"},
-		Peers:   []Server{{Name: "peer", Addr: "127.0.0.1:7001", Version: "redis 7.0.15", PIDs: []int{13}, CPUSource: "kernel"}},
+		Target: Server{
+			Name: "target", Addr: "127.0.0.1:7000", Version: "troupe 1", PIDs: []int{12}, CPUSource: "kernel",
+		},
+		Peers: []Server{
+			{Name: "peer", Addr: "127.0.0.1:7001", Version: "redis 7.0.15", PIDs: []int{13}, CPUSource: "kernel"},
+		},
 		Rows: []Row{
 			row("GET", 16, []Round{round(1_234_567), round(100), round(200)}, []Round{round(50), peer, peer}),
 			row("EXEC", 1, []Round{round(10)}, []Round{round(20)}),
@@ -137,7 +142,8 @@ func TestTableWithTwoPeers(t *testing.T) {
 	}
 	for _, want := range []string{
 		"target  127.0.0.1:7000", "cluster a:1,b:2, pid 1,2, slot-aware clients",
-		" redis  ", " cluster  ", "GET       1    200    20.0    2.00    400    40.0    2.00   0.50  0.50  1.00\n", "1000  cluster ",
+		" redis  ", " cluster  ", "GET       1    200    20.0    2.00    400    40.0    2.00   0.50  0.50  1.00\n",
+		"1000  cluster ",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, b.String())
@@ -146,12 +152,16 @@ func TestTableWithTwoPeers(t *testing.T) {
 }
 
 func TestWatchSummary(t *testing.T) {
-	r := &Report{Watch: &Watch{Total: WatchSecond{At: 3, Requests: 1500, P50Micros: 100, Errors: 2}, ErrorTexts: []string{"CLUSTERDOWN x"}}}
+	r := &Report{Watch: &Watch{
+		Total: WatchSecond{At: 3, Requests: 1500, P50Micros: 100, Errors: 2}, ErrorTexts: []string{"CLUSTERDOWN x"},
+	}}
 	var b bytes.Buffer
 	if err := r.WriteTable(&b); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"    3.0        1,500      0.100          -          -        2        0  total\n", "error: CLUSTERDOWN x\n"} {
+	for _, want := range []string{
+		"    3.0        1,500      0.100          -          -        2        0  total\n", "error: CLUSTERDOWN x\n",
+	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, b.String())
 		}
@@ -162,7 +172,8 @@ func TestWatchSummary(t *testing.T) {
 }
 
 func TestTableWithoutPeerNamesCPUSource(t *testing.T) {
-	r := &Report{Target: Server{Addr: "far:1", CPUSource: "none"}, Interrupted: true, Rows: []Row{NewRow("SET", 1, "builtin", []Round{round(5)})}}
+	r := &Report{Target: Server{Addr: "far:1", CPUSource: "none"}, Interrupted: true,
+		Rows: []Row{NewRow("SET", 1, "builtin", []Round{round(5)})}}
 	var b bytes.Buffer
 	if err := r.WriteTable(&b); err != nil {
 		t.Fatal(err)
@@ -183,7 +194,8 @@ func TestOutputFitsATerminal(t *testing.T) {
 	r.Peers[0].Name = "troupe-46ddf5e"
 	r.Rows = append(r.Rows, row("GETRANGE key:__rand_int__ 0 100000", 64, []Round{round(1.5e6)}, []Round{round(2.5e6)}))
 	r.Notes = []string{strings.Repeat("a word and another ", 20)}
-	alone := &Report{Target: r.Target, Rows: []Row{NewRow("GETRANGE key:__rand_int__ 0 100000", 64, "builtin", []Round{round(1.5e6)})}}
+	alone := &Report{Target: r.Target,
+		Rows: []Row{NewRow("GETRANGE key:__rand_int__ 0 100000", 64, "builtin", []Round{round(1.5e6)})}}
 	var b bytes.Buffer
 	if err := errors.Join(r.WriteTable(&b), alone.WriteTable(&b)); err != nil {
 		t.Fatal(err)
@@ -196,7 +208,9 @@ func TestOutputFitsATerminal(t *testing.T) {
 }
 
 func TestFormatCompact(t *testing.T) {
-	for v, want := range map[float64]string{0: "-", 7: "7.00", 999: "999", 1000: "1.00k", 70114: "70.1k", 999_600: "1.00M", 1234567: "1.23M"} {
+	for v, want := range map[float64]string{
+		0: "-", 7: "7.00", 999: "999", 1000: "1.00k", 70114: "70.1k", 999_600: "1.00M", 1234567: "1.23M",
+	} {
 		if got := formatCompact(v); got != want {
 			t.Errorf("%v: %s", v, got)
 		}
@@ -269,7 +283,9 @@ func TestWatchChart(t *testing.T) {
 	if n := strings.Count(svg, `<rect class="bad"`); n != 2 { // one is in the legend
 		t.Errorf("%d error markers, want 2", n)
 	}
-	for _, want := range []string{`<polyline class="target"`, `<polyline class="peer1"`, ">1000<", ">3 s<", "latency, ms"} {
+	for _, want := range []string{
+		`<polyline class="target"`, `<polyline class="peer1"`, ">1000<", ">3 s<", "latency, ms",
+	} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("no %q in\n%s", want, svg)
 		}
@@ -293,7 +309,9 @@ func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
 func TestWriteErrorsAreReturned(t *testing.T) {
 	r := sample()
-	for name, write := range map[string]func(io.Writer) error{"table": r.WriteTable, "json": r.WriteJSON, "svg": r.WriteSVG, "html": r.WriteHTML} {
+	for name, write := range map[string]func(io.Writer) error{
+		"table": r.WriteTable, "json": r.WriteJSON, "svg": r.WriteSVG, "html": r.WriteHTML,
+	} {
 		if err := write(brokenWriter{}); !errors.Is(err, io.ErrShortWrite) {
 			t.Errorf("%s: %v", name, err)
 		}

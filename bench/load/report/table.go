@@ -25,7 +25,8 @@ func (r *Report) WriteTable(w io.Writer) error {
 		width = max(width, len(s.Name))
 	}
 	for _, s := range servers {
-		line := strings.ReplaceAll(terminal.Wrap(s.line(), tableWidth-width-1, ""), "\n", "\n"+strings.Repeat(" ", width+1))
+		line := strings.ReplaceAll(terminal.Wrap(s.line(), tableWidth-width-1, ""), "\n",
+			"\n"+strings.Repeat(" ", width+1))
 		fmt.Fprintf(&b, "%-*s %s\n", width, s.Name, line)
 	}
 	if r.Interrupted {
@@ -106,7 +107,8 @@ func (r *Report) targetCells() [][]string {
 		m := row.Target.Median
 		cells = append(cells, []string{
 			row.name(), fmt.Sprint(row.Pipeline), formatCount(m.OpsPerSecond), formatFixed(m.CPUMicros, 2),
-			formatSignificant(m.P50Micros / 1000), formatSignificant(m.P99Micros / 1000), formatSignificant(m.P999Micros / 1000), mebibytes(m.RSSBytes),
+			formatSignificant(m.P50Micros / 1000), formatSignificant(m.P99Micros / 1000),
+			formatSignificant(m.P999Micros / 1000), mebibytes(m.RSSBytes),
 		})
 	}
 	return cells
@@ -115,14 +117,18 @@ func (r *Report) targetCells() [][]string {
 // comparisonTable renders the target next to one peer: three metrics for each, followed by their ratios.
 func (r *Report) comparisonTable(peer int) string {
 	columns := []string{"ops/s", "CPU µs", "p99 ms"}
-	cells := [][]string{append(append([]string{"workload", "P"}, append(columns, columns...)...), "ops/s", "CPU", "p99")}
+	cells := [][]string{
+		append(append([]string{"workload", "P"}, append(columns, columns...)...), "ops/s", "CPU", "p99"),
+	}
 	for _, row := range r.Rows {
 		line := []string{row.name(), fmt.Sprint(row.Pipeline)}
 		p := row.Peers[peer]
 		for _, m := range []Round{row.Target.Median, p.Median} {
-			line = append(line, formatCompact(m.OpsPerSecond), formatSignificant(m.CPUMicros), formatSignificant(m.P99Micros/1000))
+			line = append(line, formatCompact(m.OpsPerSecond), formatSignificant(m.CPUMicros),
+				formatSignificant(m.P99Micros/1000))
 		}
-		cells = append(cells, append(line, formatFixed(p.Ratios.OpsPerSecond, 2), formatFixed(p.Ratios.CPU, 2), formatFixed(p.Ratios.P99, 2)))
+		cells = append(cells, append(line, formatFixed(p.Ratios.OpsPerSecond, 2), formatFixed(p.Ratios.CPU, 2),
+			formatFixed(p.Ratios.P99, 2)))
 	}
 	text := align(cells)
 	head, _, _ := strings.Cut(text, "\n")

@@ -41,7 +41,8 @@ func WatchHeader() string {
 
 // Line formats the second as a table row under WatchHeader.
 func (s WatchSecond) Line() string {
-	return watchCells(formatFixed(s.At, 1), formatCount(float64(s.Requests)), formatFixed(s.P50Micros/1000, 3), formatFixed(s.P99Micros/1000, 3),
+	return watchCells(formatFixed(s.At, 1), formatCount(float64(s.Requests)), formatFixed(s.P50Micros/1000, 3),
+		formatFixed(s.P99Micros/1000, 3),
 		formatFixed(s.MaxMicros/1000, 3), fmt.Sprint(s.Errors), fmt.Sprint(s.Misses))
 }
 
@@ -53,7 +54,8 @@ func watchCells(at, requests, p50, p99, highest, errs, misses string) string {
 func (w *Watch) summaryLines() []string {
 	all := []string{w.Total.Line() + "  total"}
 	if w.Total.Unsent > 0 {
-		all = append(all, fmt.Sprintf("%d scheduled requests were not sent, because the servers did not keep up with --rate", w.Total.Unsent))
+		all = append(all, fmt.Sprintf("%d scheduled requests were not sent, because the servers did not keep up "+
+			"with --rate", w.Total.Unsent))
 	}
 	for _, e := range w.ErrorTexts {
 		all = append(all, "error: "+e)

@@ -43,8 +43,9 @@ func (p plotArea) y(v float64) float64 {
 func (r *Report) watchLayout() chart {
 	w := r.Watch
 	c := chart{
-		Width: chartWidth, Height: chartHeaderHeight + watchLatencyHeight + watchPanelGap + watchRateHeight + watchFooterHeight,
-		Title: "troupe bench: " + r.Target.Addr,
+		Width:  chartWidth,
+		Height: chartHeaderHeight + watchLatencyHeight + watchPanelGap + watchRateHeight + watchFooterHeight,
+		Title:  "troupe bench: " + r.Target.Addr,
 		Subtitle: fmt.Sprintf("%s, %s, %d clients; %s requests, %d errors, %d misses",
 			r.Started.UTC().Format("2006-01-02 15:04 UTC"), strings.Join(w.Workloads, " and "), w.Clients,
 			formatCount(float64(w.Total.Requests)), w.Total.Errors, w.Total.Misses),
@@ -62,8 +63,9 @@ func (r *Report) watchLayout() chart {
 		}
 	}
 	latency := plotArea{
-		seconds: seconds, low: math.Floor(math.Log10(max(least, watchMinLatency))), high: math.Ceil(math.Log10(slowest)),
-		top: chartHeaderHeight, height: watchLatencyHeight, log: true,
+		seconds: seconds, low: math.Floor(math.Log10(max(least, watchMinLatency))),
+		high: math.Ceil(math.Log10(slowest)),
+		top:  chartHeaderHeight, height: watchLatencyHeight, log: true,
 	}
 	latency.high = max(latency.high, latency.low+1)
 	c.Heads = append(c.Heads, label{X: watchLeft, Y: chartHeaderHeight - 12, Text: "latency, ms"})
@@ -73,7 +75,8 @@ func (r *Report) watchLayout() chart {
 	c.addCurve(latency, w.Seconds, "peer0", func(s WatchSecond) float64 { return s.MaxMicros / 1000 })
 	c.addCurve(latency, w.Seconds, "peer1", func(s WatchSecond) float64 { return s.P99Micros / 1000 })
 	c.addCurve(latency, w.Seconds, "target", func(s WatchSecond) float64 { return s.P50Micros / 1000 })
-	c.addThroughput(plotArea{seconds: seconds, high: most, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap, height: watchRateHeight}, w.Seconds)
+	c.addThroughput(plotArea{seconds: seconds, high: most, top: chartHeaderHeight + watchLatencyHeight + watchPanelGap,
+		height: watchRateHeight}, w.Seconds)
 	return c
 }
 
@@ -87,12 +90,14 @@ func (c *chart) addThroughput(p plotArea, seconds []WatchSecond) {
 	for _, s := range seconds {
 		if bad := s.Errors + s.Misses; bad > 0 {
 			y := min(p.y(float64(bad)), p.top+p.height-3) // keep a single error visible among thousands of requests
-			c.Bars = append(c.Bars, bar{X: p.x(s.At) - wide, Y: y, Width: wide, Height: p.top + p.height - y, Class: "bad"})
+			c.Bars = append(c.Bars,
+				bar{X: p.x(s.At) - wide, Y: y, Width: wide, Height: p.top + p.height - y, Class: "bad"})
 		}
 	}
 	every := max(math.Ceil(p.seconds/watchTicks), 1)
 	for at := 0.0; at <= p.seconds; at += every {
-		c.Labels = append(c.Labels, label{X: p.x(at), Y: p.top + p.height + 18, Text: fmt.Sprintf("%g s", at), Class: "soft"})
+		c.Labels = append(c.Labels,
+			label{X: p.x(at), Y: p.top + p.height + 18, Text: fmt.Sprintf("%g s", at), Class: "soft"})
 	}
 }
 

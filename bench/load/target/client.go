@@ -30,7 +30,8 @@ func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	c, err := d.DialContext(ctx, "tcp", e.Addr)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to %s; start a server there, or select another with --host and --port or with --addrs (%w)", e.Addr, err)
+		return nil, fmt.Errorf("cannot connect to %s; start a server there, or select another with --host and --port "+
+			"or with --addrs (%w)", e.Addr, err)
 	}
 	if e.Password == "" {
 		return c, nil

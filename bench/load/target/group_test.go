@@ -58,11 +58,16 @@ func group(t *testing.T, endpoints []Endpoint) *Group {
 // Resource usage is summed across all live members, even if only one receives load.
 func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	var nodes string
-	a := member(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
-	b := member(t, "run_id:b\r\nredis_version:2\r\nused_cpu_sys:3\r\nused_cpu_user:4\r\nused_memory_rss:500\r\n", &nodes)
-	replica := member(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\nused_memory_rss:50\r\n", &nodes)
-	nodes = fmt.Sprintf("id1 %s@1,host master - 0 0 1 connected 0-1\nid2 %s@1 myself,master - 0 0 1 connected\nid3 %s@2 slave id1 0 0 1 connected\n"+
-		"id4 127.0.0.1:1@2 master - 0 0 1 connected\nid5 127.0.0.1:2@2 master,fail - 0 0 1 disconnected\nid6 :0@0 master,noaddr - 0 0 1 disconnected\n",
+	a := member(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n",
+		&nodes)
+	b := member(t, "run_id:b\r\nredis_version:2\r\nused_cpu_sys:3\r\nused_cpu_user:4\r\nused_memory_rss:500\r\n",
+		&nodes)
+	replica := member(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\n"+
+		"used_memory_rss:50\r\n", &nodes)
+	nodes = fmt.Sprintf("id1 %s@1,host master - 0 0 1 connected 0-1\nid2 %s@1 myself,master - 0 0 1 connected\n"+
+		"id3 %s@2 slave id1 0 0 1 connected\n"+
+		"id4 127.0.0.1:1@2 master - 0 0 1 connected\nid5 127.0.0.1:2@2 master,fail - 0 0 1 disconnected\n"+
+		"id6 :0@0 master,noaddr - 0 0 1 disconnected\n",
 		a.Addr, b.Addr, replica.Addr)
 	g := group(t, endpointsOf(a))
 	if g.Addr() != a.Addr || g.Version() != "redis 1, redis 2" || len(g.Servers) != 3 || g.Source() != SourceInfo {
@@ -175,7 +180,9 @@ func TestParseSlots(t *testing.T) {
 }
 
 func TestControlRepliesAreBounded(t *testing.T) {
-	for _, bad := range []string{"*99999999\r\n", "*-2\r\n", "$-2\r\n", strings.Repeat("*1\r\n", 100), "$99999999\r\n"} {
+	for _, bad := range []string{
+		"*99999999\r\n", "*-2\r\n", "$-2\r\n", strings.Repeat("*1\r\n", 100), "$99999999\r\n",
+	} {
 		s := resptest.Start(t, 0, func([]string) string { return bad })
 		if _, err := (Endpoint{Addr: s.Addr}).Slots(context.Background()); err == nil {
 			t.Errorf("%q was accepted", bad)

@@ -124,7 +124,9 @@ func TestStartNodesLifecycle(t *testing.T) {
 	sharedDir := t.TempDir()
 	launch := Launch{
 		Program: os.Args[0],
-		Args:    []string{asNode, sharedDir, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}"},
+		Args: []string{
+			asNode, sharedDir, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}",
+		},
 	}
 	s, err := StartNodes(context.Background(), "target", launch, 3)
 	if err != nil {
@@ -151,7 +153,8 @@ func TestStartNodesLifecycle(t *testing.T) {
 			join = args[2]
 		}
 		own := strings.Split(join, ",")
-		if len(args) != 4 || len(own) != 3 || args[2] != join || own[i] != "127.0.0.1:"+args[0] || args[3] != "3" || strings.Contains(string(told), "{") {
+		if len(args) != 4 || len(own) != 3 || args[2] != join || own[i] != "127.0.0.1:"+args[0] || args[3] != "3" ||
+			strings.Contains(string(told), "{") {
 			t.Errorf("node %d received the arguments %q", i, told)
 		}
 	}

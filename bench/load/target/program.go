@@ -71,7 +71,8 @@ func start(kind, addr, dir, path string, args ...string) (*program, error) {
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "TROUPE_") || name == "TROUPE_REPLICATION_FACTOR" || name == "TROUPE_SHARDS" {
+		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "TROUPE_") ||
+			name == "TROUPE_REPLICATION_FACTOR" || name == "TROUPE_SHARDS" {
 			kept = append(kept, v)
 		}
 	}
@@ -92,7 +93,8 @@ func (p *program) await(ctx context.Context, limit time.Duration, ready func(con
 		}
 		select {
 		case <-p.exited:
-			return fmt.Errorf("the %s %s exited during startup: %s", p.kind, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
+			return fmt.Errorf("the %s %s exited during startup: %s",
+				p.kind, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
 		case <-ctx.Done():
 			return fmt.Errorf("the %s %s was not ready within %v: %w", p.kind, p.cmd.Path, limit, err)
 		case <-time.After(programPollInterval):
@@ -137,7 +139,8 @@ func (p *program) stop() error {
 	select {
 	case <-p.exited:
 	case <-time.After(programStopTimeout):
-		err = errors.Join(fmt.Errorf("the %s did not exit within %v of SIGTERM and was killed", p.kind, programStopTimeout), p.cmd.Process.Kill())
+		err = errors.Join(fmt.Errorf("the %s did not exit within %v of SIGTERM and was killed",
+			p.kind, programStopTimeout), p.cmd.Process.Kill())
 		<-p.exited
 	}
 	return errors.Join(err, os.RemoveAll(p.dir))

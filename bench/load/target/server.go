@@ -92,7 +92,8 @@ func (s *Server) identify(pid int) error {
 func (s *Server) usePID(pid int) error {
 	p := procOf(pid)
 	if _, err := p.cpu(); err != nil {
-		return fmt.Errorf("cannot measure process %d: %w; set --target-pid to the ID of the server on this machine, or omit it", pid, err)
+		return fmt.Errorf("cannot measure process %d: %w; set --target-pid to the ID of the server on this machine, "+
+			"or omit it", pid, err)
 	}
 	s.PID, s.proc, s.Source = pid, p, SourceKernel
 	return nil

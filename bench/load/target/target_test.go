@@ -84,7 +84,8 @@ func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\necho bad luck\nexit 1\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := StartPeer(context.Background(), "peer", path, 1); err == nil || !strings.Contains(err.Error(), "bad luck") {
+	if _, err := StartPeer(context.Background(), "peer", path, 1); err == nil ||
+		!strings.Contains(err.Error(), "bad luck") {
 		t.Fatalf("%v", err)
 	}
 	_, err := StartPeer(context.Background(), "peer", "no-such-redis-server", 1)
@@ -95,7 +96,8 @@ func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 
 // A process ID from INFO is ignored if that process does not hold the port, as with a server in a container.
 func TestPIDOfAnotherProcessIsIgnored(t *testing.T) {
-	server := infoServer(t, "# Server\r\nredis_version:9\r\nprocess_id:1\r\nused_cpu_sys:1.5\r\nused_cpu_user:2.25\r\nused_memory_rss:4096\r\n")
+	server := infoServer(t, "# Server\r\nredis_version:9\r\nprocess_id:1\r\nused_cpu_sys:1.5\r\n"+
+		"used_cpu_user:2.25\r\nused_memory_rss:4096\r\n")
 	s := attach(t, server.Addr, 0)
 	if s.PID != 0 || s.Source != SourceInfo || s.Version != "redis 9" {
 		t.Fatalf("%+v", s)
@@ -215,7 +217,8 @@ func TestListeners(t *testing.T) {
 
 func TestStatusKiB(t *testing.T) {
 	const status = "Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n"
-	if a, b, c := statusKiB([]byte(status), "VmRSS:"), statusKiB([]byte(status), "VmHWM:"), statusKiB(nil, "VmRSS:"); a != 1024 || b != 2048 || c != 0 {
+	if a, b, c := statusKiB([]byte(status), "VmRSS:"), statusKiB([]byte(status), "VmHWM:"),
+		statusKiB(nil, "VmRSS:"); a != 1024 || b != 2048 || c != 0 {
 		t.Fatal(a, b, c)
 	}
 }

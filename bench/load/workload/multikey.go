@@ -52,11 +52,14 @@ func taggedWorkloads(value string) []Workload {
 		all[i].Key = tagged.key(0)
 		switch all[i].Name {
 		case "MGET":
-			all[i].Prefill = &Prefill{Request: singleCommand(mset(tagged, value)...), Over: TagSpace, Key: tagged.key(0)}
+			all[i].Prefill = &Prefill{
+				Request: singleCommand(mset(tagged, value)...), Over: TagSpace, Key: tagged.key(0),
+			}
 		case "SUNION":
 			all[i].Key = tagged.set(0)
 			all[i].Prefill = &Prefill{
-				Request: [][]string{saddMembers(tagged.set(0)), saddMembers(tagged.set(1))}, Over: TagSpace, Key: tagged.set(0),
+				Request: [][]string{saddMembers(tagged.set(0)), saddMembers(tagged.set(1))}, Over: TagSpace,
+				Key: tagged.set(0),
 			}
 		case "EVAL":
 			all[i].Key = tagged.account(0)

@@ -20,23 +20,37 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 	key := func(name string) string { return name + ":" + SamePlaceholder }
 	member := "m:" + MemberPlaceholder
 	all := []Workload{
-		{Name: "HGET", Description: "read one field of 16", Request: singleCommand("HGET", key("fields"), member), MustHit: true,
-			Prefill: prefillCollections(buildCommand("HSET", key("fields"), membersPerSpace, func(i int) []string { return []string{memberName(i), value} }))},
-		{Name: "RPOP", Description: "push one value and pop one", Request: [][]string{{"LPUSH", key("queue"), value}, {"RPOP", key("queue")}},
+		{Name: "HGET", Description: "read one field of 16", Request: singleCommand("HGET", key("fields"), member),
+			MustHit: true,
+			Prefill: prefillCollections(buildCommand("HSET", key("fields"), membersPerSpace, func(i int) []string {
+				return []string{memberName(i), value}
+			}))},
+		{Name: "RPOP", Description: "push one value and pop one",
+			Request: [][]string{{"LPUSH", key("queue"), value}, {"RPOP", key("queue")}},
 			Prefill: prefillCollections([]string{"LPUSH", key("queue"), value})},
 		{Name: "LRANGE", Description: "read 100 elements", Request: singleCommand("LRANGE", key("list"), "0", "-1"),
-			Prefill: prefillCollections(buildCommand("DEL", key("list"), 0, nil), buildCommand("RPUSH", key("list"), rangeLength, func(int) []string { return []string{value} }))},
-		{Name: "SISMEMBER", Description: "test set membership", Request: singleCommand("SISMEMBER", key("members"), member),
-			Prefill: prefillCollections(buildCommand("SADD", key("members"), membersPerSpace, func(i int) []string { return []string{memberName(i)} }))},
-		{Name: "ZINCRBY", Description: "increment a score", Request: singleCommand("ZINCRBY", key("scores"), "1", member),
+			Prefill: prefillCollections(buildCommand("DEL", key("list"), 0, nil),
+				buildCommand("RPUSH", key("list"), rangeLength, func(int) []string { return []string{value} }))},
+		{Name: "SISMEMBER", Description: "test set membership",
+			Request: singleCommand("SISMEMBER", key("members"), member),
+			Prefill: prefillCollections(buildCommand("SADD", key("members"), membersPerSpace, func(i int) []string {
+				return []string{memberName(i)}
+			}))},
+		{Name: "ZINCRBY", Description: "increment a score",
+			Request: singleCommand("ZINCRBY", key("scores"), "1", member),
 			Prefill: prefillCollections(buildCommand("ZADD", key("scores"), rangeLength, scoredMember))},
-		{Name: "ZRANGE", Description: "read 100 members by rank", Request: singleCommand("ZRANGE", key("ranks"), "0", "99"),
+		{Name: "ZRANGE", Description: "read 100 members by rank",
+			Request: singleCommand("ZRANGE", key("ranks"), "0", "99"),
 			Prefill: prefillCollections(buildCommand("ZADD", key("ranks"), rangeLength, scoredMember))},
-		{Name: "ZRANK", Description: "find the rank of a member", Request: singleCommand("ZRANK", key("ranks"), member), MustHit: true,
+		{Name: "ZRANK", Description: "find the rank of a member", Request: singleCommand("ZRANK", key("ranks"), member),
+			MustHit: true,
 			Prefill: prefillCollections(buildCommand("ZADD", key("ranks"), rangeLength, scoredMember))},
-		{Name: "PFADD", Description: "add one element to a HyperLogLog", Request: singleCommand("PFADD", key("count"), "element:"+KeyPlaceholder)},
-		{Name: "XADD", Description: "add one entry to a stream of 1000", Request: singleCommand("XADD", key("log"), "MAXLEN", "~", "1000", "*", "field", value)},
-		{Name: "XREAD", Description: "read 10 entries", Request: singleCommand("XREAD", "COUNT", "10", "STREAMS", key("events"), "0"), Key: key("events"),
+		{Name: "PFADD", Description: "add one element to a HyperLogLog",
+			Request: singleCommand("PFADD", key("count"), "element:"+KeyPlaceholder)},
+		{Name: "XADD", Description: "add one entry to a stream of 1000",
+			Request: singleCommand("XADD", key("log"), "MAXLEN", "~", "1000", "*", "field", value)},
+		{Name: "XREAD", Description: "read 10 entries",
+			Request: singleCommand("XREAD", "COUNT", "10", "STREAMS", key("events"), "0"), Key: key("events"),
 			Prefill: prefillCollections(streamEntries(key("events"), value)...)},
 		{Name: "XREADGROUP", Description: "read and acknowledge 10 entries", Key: key("jobs"),
 			Request: [][]string{
@@ -49,9 +63,12 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 					return []string{entryID(i - 1)}
 				}),
 			},
-			Prefill: prefillCollections(append(streamEntries(key("jobs"), value), []string{"XGROUP", "CREATE", key("jobs"), "g", "0"})...)},
-		{Name: "GEOADD", Description: "add one location", Request: singleCommand("GEOADD", key("places"), "13."+KeyPlaceholder, "52."+KeyPlaceholder, "element:"+KeyPlaceholder)},
-		{Name: "GEOSEARCH", Description: "search 100 locations within a radius of 50 km", Request: singleCommand("GEOSEARCH", key("cities"), "FROMLONLAT", "13.4", "52.5", "BYRADIUS", "50", "km"),
+			Prefill: prefillCollections(
+				append(streamEntries(key("jobs"), value), []string{"XGROUP", "CREATE", key("jobs"), "g", "0"})...)},
+		{Name: "GEOADD", Description: "add one location", Request: singleCommand("GEOADD", key("places"),
+			"13."+KeyPlaceholder, "52."+KeyPlaceholder, "element:"+KeyPlaceholder)},
+		{Name: "GEOSEARCH", Description: "search 100 locations within a radius of 50 km",
+			Request: singleCommand("GEOSEARCH", key("cities"), "FROMLONLAT", "13.4", "52.5", "BYRADIUS", "50", "km"),
 			Prefill: prefillCollections(buildCommand("GEOADD", key("cities"), rangeLength, geoMember(shape.Seed)))},
 		{Name: "SETBIT", Description: "set one bit", Request: singleCommand("SETBIT", key("bits"), "7001", "1")},
 	}
@@ -82,13 +99,20 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	}
 	text := Shape{ValueSize: largeString, Seed: shape.Seed}.Value()
 	return []Workload{
-		{Name: "SINTER", Description: "intersect sets of 1,000 and 100,000 members", Request: singleCommand("SINTER", "set:large", "set:small"),
-			Prefill: once(sets("SADD", "set:large", largeSet, 0, plain), sets("SADD", "set:small", smallSet, largeSet-smallSet/2, plain))},
-		{Name: "ZUNIONSTORE", Slow: true, Description: "compute the union of two sorted sets of 10,000 members", Request: singleCommand("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
-			Prefill: once(sets("ZADD", "zset:a", largeZset, 0, scoredMember), sets("ZADD", "zset:b", largeZset, largeZset/2, scoredMember))},
-		{Name: "SORT", Slow: true, Description: "look up 10,000 keys", Request: singleCommand("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
-			Prefill: once([]string{"DEL", "numbers"}, keys, sets("RPUSH", "numbers", sortedKeys, 0, func(i int) []string { return []string{strconv.Itoa(i)} }))},
-		{Name: "BITOP", Description: "AND two 1 MB strings", Request: singleCommand("BITOP", "AND", "text:both", "text:a", "text:b"),
+		{Name: "SINTER", Description: "intersect sets of 1,000 and 100,000 members",
+			Request: singleCommand("SINTER", "set:large", "set:small"),
+			Prefill: once(sets("SADD", "set:large", largeSet, 0, plain),
+				sets("SADD", "set:small", smallSet, largeSet-smallSet/2, plain))},
+		{Name: "ZUNIONSTORE", Slow: true, Description: "compute the union of two sorted sets of 10,000 members",
+			Request: singleCommand("ZUNIONSTORE", "zset:both", "2", "zset:a", "zset:b"),
+			Prefill: once(sets("ZADD", "zset:a", largeZset, 0, scoredMember),
+				sets("ZADD", "zset:b", largeZset, largeZset/2, scoredMember))},
+		{Name: "SORT", Slow: true, Description: "look up 10,000 keys",
+			Request: singleCommand("SORT", "numbers", "BY", "nosort", "GET", "object:*"),
+			Prefill: once([]string{"DEL", "numbers"}, keys,
+				sets("RPUSH", "numbers", sortedKeys, 0, func(i int) []string { return []string{strconv.Itoa(i)} }))},
+		{Name: "BITOP", Description: "AND two 1 MB strings",
+			Request: singleCommand("BITOP", "AND", "text:both", "text:a", "text:b"),
 			Prefill: once([]string{"SET", "text:a", text}, []string{"SET", "text:b", text})},
 	}
 }
@@ -124,7 +148,9 @@ func scoredMember(i int) []string { return []string{strconv.Itoa(i), memberName(
 func geoMember(seed uint64) func(i int) []string {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	return func(i int) []string {
-		return []string{fmt.Sprintf("%.6f", 12.4+2*rng.Float64()), fmt.Sprintf("%.6f", 51.5+2*rng.Float64()), memberName(i)}
+		return []string{
+			fmt.Sprintf("%.6f", 12.4+2*rng.Float64()), fmt.Sprintf("%.6f", 51.5+2*rng.Float64()), memberName(i),
+		}
 	}
 }
 

@@ -118,12 +118,14 @@ func namesOf(all []Workload) []string {
 
 // ByName returns the workload for a shape. Names are case-insensitive.
 func ByName(name string, shape Shape) (Workload, error) {
-	for _, w := range append(suite(shape), typeWorkloads(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
+	for _, w := range append(suite(shape),
+		typeWorkloads(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
 	}
-	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s", name, strings.Join(append(Names(), TypeNames()...), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s",
+		name, strings.Join(append(Names(), TypeNames()...), ", "))
 }
 
 // WithTags returns the form of the workload in which all keys of a request are in one slot. Single-key workloads are
@@ -147,13 +149,20 @@ func suite(shape Shape) []Workload {
 	value := shape.Value()
 	keys := Fill(shape)
 	single := []Workload{
-		{Name: "GET", Description: "read one key", Request: singleCommand("GET", "key:"+KeyPlaceholder), Prefill: &keys, MustHit: true, RedisBenchmarkTest: "get"},
-		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value), RedisBenchmarkTest: "set"},
-		{Name: "INCR", Description: "increment one key", Request: singleCommand("INCR", "counter:"+KeyPlaceholder), RedisBenchmarkTest: "incr"},
-		{Name: "LPUSH", Description: "push one value", Request: singleCommand("LPUSH", "mylist:"+CollectionPlaceholder, value), RedisBenchmarkTest: "lpush", Draws: CollectionSpace},
-		{Name: "HSET", Description: "write one field", Request: singleCommand("HSET", "myhash:"+CollectionPlaceholder, "element:"+KeyPlaceholder, value), RedisBenchmarkTest: "hset"},
-		{Name: "ZADD", Description: "add one member with a score", Request: singleCommand("ZADD", "myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
-		{Name: "SADD", Description: "add one member", Request: singleCommand("SADD", "myset:"+CollectionPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "sadd"},
+		{Name: "GET", Description: "read one key", Request: singleCommand("GET", "key:"+KeyPlaceholder), Prefill: &keys,
+			MustHit: true, RedisBenchmarkTest: "get"},
+		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value),
+			RedisBenchmarkTest: "set"},
+		{Name: "INCR", Description: "increment one key", Request: singleCommand("INCR", "counter:"+KeyPlaceholder),
+			RedisBenchmarkTest: "incr"},
+		{Name: "LPUSH", Description: "push one value", Request: singleCommand("LPUSH", "mylist:"+CollectionPlaceholder,
+			value), RedisBenchmarkTest: "lpush", Draws: CollectionSpace},
+		{Name: "HSET", Description: "write one field", Request: singleCommand("HSET", "myhash:"+CollectionPlaceholder,
+			"element:"+KeyPlaceholder, value), RedisBenchmarkTest: "hset"},
+		{Name: "ZADD", Description: "add one member with a score", Request: singleCommand("ZADD",
+			"myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
+		{Name: "SADD", Description: "add one member", Request: singleCommand("SADD", "myset:"+CollectionPlaceholder,
+			"element:"+KeyPlaceholder), RedisBenchmarkTest: "sadd"},
 	}
 	for i := range single {
 		single[i].Key = single[i].Request[0][1]

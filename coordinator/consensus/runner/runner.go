@@ -120,7 +120,8 @@ func (n *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runn
 	if err != nil {
 		return nil, err
 	}
-	state, first, err := consensus.BootstrapAt(n.cfg.Node.ID, max(index, applied+1), term, n.cfg.Node.Machine.Snapshot())
+	state, first, err := consensus.BootstrapAt(n.cfg.Node.ID, max(index, applied+1), term,
+		n.cfg.Node.Machine.Snapshot())
 	if err == nil {
 		err = n.cfg.Log.Save(n.cfg.Group, first)
 	}
@@ -160,7 +161,9 @@ func (n *Runner) ReadIndex(ctx context.Context) error {
 // addition to the errors of Propose, it can return consensus.ErrChangeInProgress, consensus.ErrInvalidChange or
 // consensus.ErrLearnerBehind.
 func (n *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) error {
-	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) { return r.ProposeConf(changes...) })
+	return n.submit(ctx, consensus.ErrUnknown, func(r *consensus.Node) (uint64, error) {
+		return r.ProposeConf(changes...)
+	})
 }
 
 // TransferLeader starts transferring leadership to another voter, and must be called on the leader. Status shows

@@ -174,7 +174,9 @@ func (c *cluster) propose(data string) {
 
 func (c *cluster) change(changes ...consensus.Change) {
 	c.t.Helper()
-	c.wait(fmt.Sprint(changes), func() bool { return c.nodes[c.leader()].ChangeConf(testContext(c.t), changes...) == nil })
+	c.wait(fmt.Sprint(changes), func() bool {
+		return c.nodes[c.leader()].ChangeConf(testContext(c.t), changes...) == nil
+	})
 }
 
 // threeVoters starts a group of three voters.
@@ -226,7 +228,8 @@ func TestKillAndRestart(t *testing.T) {
 	}
 	c.propose("last")
 	c.equal(append(wanted, "last"))
-	if s := c.nodes[c.leader()].Status(); !slices.Equal(s.Conf.Voters, []uint64{1, 2, 3}) || s.Snapshot < 40 || len(s.Peers) != 2 {
+	if s := c.nodes[c.leader()].Status(); !slices.Equal(s.Conf.Voters, []uint64{1, 2, 3}) || s.Snapshot < 40 ||
+		len(s.Peers) != 2 {
 		t.Fatalf("%+v", s)
 	}
 }
@@ -241,7 +244,8 @@ func TestFollower(t *testing.T) {
 	if err := f.Propose(testContext(t), []byte("x")); !errors.As(err, &notLeader) || notLeader.Leader != lead {
 		t.Fatal(err)
 	}
-	if err := f.ChangeConf(testContext(t), consensus.Change{Kind: consensus.Remove, ID: 1}); !errors.As(err, &notLeader) {
+	if err := f.ChangeConf(testContext(t), consensus.Change{Kind: consensus.Remove, ID: 1}); !errors.As(err,
+		&notLeader) {
 		t.Fatal(err)
 	}
 	for i := range 20 {
@@ -335,7 +339,8 @@ func TestFailure(t *testing.T) {
 		m := c.start(1, fs, true)
 		c.propose("a")
 		now.Store("sync", true)
-		if err := m.Propose(testContext(t), []byte("b")); !errors.Is(err, ErrStopped) || !errors.Is(err, consensus.ErrUnknown) {
+		if err := m.Propose(testContext(t), []byte("b")); !errors.Is(err, ErrStopped) ||
+			!errors.Is(err, consensus.ErrUnknown) {
 			t.Fatal(err)
 		}
 		<-m.Done()

@@ -32,7 +32,9 @@ func (m *model) update(id uint64) (Update, State) {
 		first, last = s.Entries[0].Index, s.Entries[n-1].Index
 	}
 	term := s.Term + uint64(rnd.IntN(2))
-	u := Update{HardState: HardState{term, uint64(rnd.IntN(3) + 1), s.Commit + uint64(rnd.IntN(2))}, Sync: rnd.IntN(3) > 0}
+	u := Update{
+		HardState: HardState{term, uint64(rnd.IntN(3) + 1), s.Commit + uint64(rnd.IntN(2))}, Sync: rnd.IntN(3) > 0,
+	}
 	switch k := rnd.IntN(10); {
 	case k == 0: // a snapshot received from the leader
 		index := last + uint64(rnd.IntN(5)) + 1
@@ -97,7 +99,8 @@ func (m *model) match(t *testing.T, l *Log) int {
 			return i
 		}
 	}
-	t.Fatalf("state after a crash: %.2000v\nmatches none of %d possible states; the durable one is %.2000v", got, len(m.states), m.states[0])
+	t.Fatalf("state after a crash: %.2000v\nmatches none of %d possible states; the durable one is %.2000v",
+		got, len(m.states), m.states[0])
 	return 0
 }
 

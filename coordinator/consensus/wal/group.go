@@ -49,7 +49,8 @@ func (g *group) check(u *Update) error {
 		return fmt.Errorf("%w: snapshot at index %d follows one at %d", ErrGap, s.Index, g.snap.Index)
 	}
 	if s := u.Snapshot; s != nil && (len(s.Data) > MaxSnapshot || len(s.Conf) > MaxConf) {
-		return fmt.Errorf("%w: snapshot of %d bytes with a configuration of %d bytes", ErrTooLarge, len(s.Data), len(s.Conf))
+		return fmt.Errorf("%w: snapshot of %d bytes with a configuration of %d bytes",
+			ErrTooLarge, len(s.Data), len(s.Conf))
 	}
 	return nil
 }

@@ -149,7 +149,9 @@ func (l *Log) bufferUpdate(id uint64, g *group, u *Update) {
 		if size < pieceSize || i+1 == len(rest.Entries) {
 			continue
 		}
-		piece := Update{Snapshot: rest.Snapshot, Reset: rest.Reset, Entries: rest.Entries[:i+1], HardState: rest.HardState}
+		piece := Update{
+			Snapshot: rest.Snapshot, Reset: rest.Reset, Entries: rest.Entries[:i+1], HardState: rest.HardState,
+		}
 		piece.HardState.Commit = min(piece.HardState.Commit, max(g.hard.Commit, rest.Entries[i].Index))
 		l.bufferPiece(id, g, &piece)
 		rest.Snapshot, rest.Reset = nil, false
@@ -182,7 +184,9 @@ func (l *Log) buffer(kind byte, id uint64, payload func([]byte) []byte) {
 	}
 	if l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindSyncMarker, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
+		l.write(kindSyncMarker, 0, func(to []byte) []byte {
+			return binary.LittleEndian.AppendUint64(to, uint64(l.durable))
+		})
 	}
 	l.write(kind, id, payload)
 }
@@ -339,7 +343,9 @@ func (l *Log) Close() error {
 	}
 	if l.err == nil && l.durable > l.marked {
 		l.marked = l.durable
-		l.write(kindSyncMarker, 0, func(to []byte) []byte { return binary.LittleEndian.AppendUint64(to, uint64(l.durable)) })
+		l.write(kindSyncMarker, 0, func(to []byte) []byte {
+			return binary.LittleEndian.AppendUint64(to, uint64(l.durable))
+		})
 		l.flushOnce()
 	}
 	if l.err != nil {

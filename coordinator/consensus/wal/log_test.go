@@ -94,7 +94,8 @@ func TestGroupsAreIndependent(t *testing.T) {
 			if got := l.Groups(); !slices.Equal(got, []uint64{0, 1 << 60}) {
 				t.Fatal(got)
 			}
-			want(t, load(t, l, 0), State{HardState: HardState{2, 1, 2}, Entries: append(entries(1, 1, 2), entries(2, 3, 5)...)})
+			want(t, load(t, l, 0),
+				State{HardState: HardState{2, 1, 2}, Entries: append(entries(1, 1, 2), entries(2, 3, 5)...)})
 			want(t, load(t, l, 1<<60), State{HardState: HardState{4, 1, 2}, Entries: entries(4, 1, 2)})
 			if _, err := l.Load(0); !errors.Is(err, ErrLoaded) {
 				t.Fatal(err)
@@ -129,7 +130,9 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 
 	// A snapshot from the leader replaces the log.
 	next := Snapshot{500, 7, []byte("other"), []byte("state 2")}
-	save(t, l, 1, Update{Snapshot: &next, Reset: true, Entries: entries(7, 501, 502), HardState: HardState{7, 0, 500}, Sync: true})
+	save(t, l, 1, Update{
+		Snapshot: &next, Reset: true, Entries: entries(7, 501, 502), HardState: HardState{7, 0, 500}, Sync: true,
+	})
 	if err := l.Drop(2); err != nil {
 		t.Fatal(err)
 	}
@@ -163,9 +166,10 @@ func TestInvalidUpdates(t *testing.T) {
 		"first beyond the end":     {Update{First: 7}, ErrGap},
 		"old snapshot":             {Update{Snapshot: &Snapshot{Index: 2}}, ErrGap},
 		"reset without a snapshot": {Update{Reset: true}, ErrGap},
-		"reset and gap":            {Update{Reset: true, Snapshot: &Snapshot{Index: 9}, Entries: entries(1, 6, 6)}, ErrGap},
-		"entry":                    {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
-		"conf":                     {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
+		"reset and gap": {Update{Reset: true, Snapshot: &Snapshot{Index: 9}, Entries: entries(1, 6, 6)},
+			ErrGap},
+		"entry": {Update{Entries: []Entry{{6, 1, 0, make([]byte, MaxEntry+1)}}}, ErrTooLarge},
+		"conf":  {Update{Snapshot: &Snapshot{Index: 3, Conf: make([]byte, MaxConf+1)}}, ErrTooLarge},
 	} {
 		if err := l.Save(1, c.u); !errors.Is(err, c.err) {
 			t.Errorf("%s: %v", name, err)

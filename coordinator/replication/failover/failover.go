@@ -67,7 +67,8 @@ type survivor struct {
 func PromotedShards(d *topology.Topology, failed, survivorID topology.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PromotedFrom == failed && !a.FromSwitchover() && (survivorID == 0 || a.ReplicatedOn(survivorID)) {
+		if a.Primary == d.Self && a.PromotedFrom == failed && !a.FromSwitchover() &&
+			(survivorID == 0 || a.ReplicatedOn(survivorID)) {
 			epochs[i] = a.Epoch
 		}
 	}
@@ -94,7 +95,9 @@ func (links Links) CloseSurvivors(d *topology.Topology, failed topology.Incarnat
 
 // Promote runs the candidate's side of a failover. It reconciles and finishes c, the frozen replica of the failed
 // incarnation, and returns the recovered state.
-func Promote(d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (*replay.State, error) {
+func Promote(
+	d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links,
+) (*replay.State, error) {
 	all, err := collectShards(d, failed, c, lookup, links)
 	if all != nil {
 		all.Outcomes = append(inheritedOutcomes(d, failed, lookup), all.Outcomes...)
@@ -103,7 +106,9 @@ func Promote(d *topology.Topology, failed topology.IncarnationID, c Replica, loo
 }
 
 // collectShards recovers the promoted shards and the transactions in the logs that they come from.
-func collectShards(d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (all *replay.State, err error) {
+func collectShards(
+	d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links,
+) (all *replay.State, err error) {
 	missing := missingShards(d, c, PromotedShards(d, failed, 0))
 	if len(missing) == 0 {
 		reconcile(c, links.survivors(d, failed))
@@ -129,7 +134,9 @@ func collectShards(d *topology.Topology, failed topology.IncarnationID, c Replic
 // inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one had taken over
 // from, as far as this node still holds their logs. An incarnation without shards has no surviving replicas, so these
 // outcomes are missing from its successor's log if the successor failed right away.
-func inheritedOutcomes(d *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup) (committed []replay.Outcome) {
+func inheritedOutcomes(
+	d *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
+) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
 		earlier := lookup(f.IncarnationID)
 		if f.SourceLog != failed || f.IncarnationID == failed || f.ResolvedAs != f.IncarnationID || earlier == nil {
@@ -234,7 +241,9 @@ func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)
 	}
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.SourceLog == failed && f.Member == d.Self }) ||
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
+		return f.SourceLog == failed && f.Member == d.Self
+	}) ||
 		slices.ContainsFunc(d.Assignments, survives) && d.IncarnationEnded(failed)
 }
 
@@ -242,6 +251,10 @@ func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
 // the incarnation had no shards when it failed. Its transaction outcomes were then not passed to any survivor, and
 // would be lost if its successor failed before logging them.
 func HoldsOutcomes(d *topology.Topology, failed topology.IncarnationID) bool {
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == failed && f.ResolvedAs == failed }) &&
-		!slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.PromotedFrom == failed && !a.FromSwitchover() })
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool {
+		return f.IncarnationID == failed && f.ResolvedAs == failed
+	}) &&
+		!slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
+			return a.PromotedFrom == failed && !a.FromSwitchover()
+		})
 }

@@ -15,7 +15,8 @@ const (
 	eof     = "<eof>"
 )
 
-var keywords = strings.Fields("and break do else elseif end false for function if in local nil not or repeat return then true until while")
+var keywords = strings.Fields("and break do else elseif end false for function if in local nil not or repeat return " +
+	"then true until while")
 
 // lexer holds a position in the source. Copying it allows lookahead.
 type lexer struct {

@@ -52,7 +52,9 @@ func (a *alertState) idle() bool {
 func (a *alertState) active() []health.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Collect(maps.Values(a.firing)), func(f health.Finding) bool { return f.Level == health.Silenced })
+	return slices.DeleteFunc(slices.Collect(maps.Values(a.firing)), func(f health.Finding) bool {
+		return f.Level == health.Silenced
+	})
 }
 
 // update compares the current findings with the previous ones and returns the state changes. New alerts fire only if

@@ -141,7 +141,8 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /log", c.guard.requireFullAccess(c.handleLog))
 	mux.Handle("GET /key-patterns", c.guard.requireViewer(c.handleKeyPatterns))
 	mux.Handle("GET /hot-keys", c.guard.requireViewer(c.handleHotKeys))
-	mux.Handle("GET /settings", c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
+	mux.Handle("GET /settings",
+		c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
 	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
 	mux.Handle("GET /", staticHandler())
 	return c.guard.checkOrigin(c.watcher.isConsoleOrigin, mux)
@@ -258,7 +259,8 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "from and to must be Unix times in seconds", http.StatusBadRequest)
 		return
 	}
-	writeJSON(w, readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
+	writeJSON(w,
+		readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
 // handleKeyPatterns sends the cluster-wide memory usage by key pattern, as far as the nodes have surveyed it.

@@ -96,7 +96,8 @@ func TestAlerts(t *testing.T) {
 		got <- a
 	}))
 	defer hook.Close()
-	slow, down := health.Finding{Name: "high_latency", Level: health.Warn, Summary: "Slow."}, health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
+	slow, down := health.Finding{Name: "high_latency", Level: health.Warn, Summary: "Slow."},
+		health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
 	var a alertState
 	now := time.Now()
 	for i, step := range []struct {

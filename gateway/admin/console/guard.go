@@ -33,7 +33,8 @@ func (g *guard) handshake(*tls.ClientHelloInfo) (*tls.Config, error) {
 
 // lacksCertificate reports whether a request has no client certificate although every TCP client of the node needs one.
 func (g *guard) lacksCertificate(r *http.Request) bool {
-	return r.TLS != nil && !verified(r) && g.srv.Config.Value("port") == "0" && g.srv.Config.Value("tls-auth-clients") == "yes"
+	return r.TLS != nil && !verified(r) && g.srv.Config.Value("port") == "0" &&
+		g.srv.Config.Value("tls-auth-clients") == "yes"
 }
 
 func verified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
@@ -56,11 +57,14 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 			return
 		}
 		if g.lacksCertificate(r) {
-			http.Error(w, "This node requires a client certificate (tls-auth-clients), including from browsers. To create a file that your browser can import, run this in a client directory created by `troupe cert`:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
+			http.Error(w, "This node requires a client certificate (tls-auth-clients), including from browsers. To "+
+				"create a file that your browser can import, run this in a client directory created by `troupe "+
+				"cert`:\n\nopenssl pkcs12 -export -in cert.pem -inkey key.pem -out browser.p12", http.StatusForbidden)
 			return
 		}
 		if g.users().NoAuthRequired() && !trusted(r) {
-			http.Error(w, "This cluster has no password, so the console is available only on the node's own machine, at 127.0.0.1. Set a password with CONFIG SET requirepass.", http.StatusForbidden)
+			http.Error(w, "This cluster has no password, so the console is available only on the node's own machine, "+
+				"at 127.0.0.1. Set a password with CONFIG SET requirepass.", http.StatusForbidden)
 			return
 		}
 		// A console loaded from another node, which may be down.

@@ -34,7 +34,8 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	srv, name := c.cfg.Server, cmp.Or(credentials.User, acl.DefaultName)
 	switch user, err := srv.Authenticate(r.RemoteAddr, name, credentials.Password); err {
 	case "":
-		writeJSON(w, map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(tokenLifetime).Unix())})
+		writeJSON(w,
+			map[string]string{"token": c.guard.newToken(c.guard.users(), user, time.Now().Add(tokenLifetime).Unix())})
 	case session.ErrTooManyFailures:
 		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
 	case session.ErrWrongPass:
@@ -103,12 +104,14 @@ func (g *guard) mayView(u *acl.User) bool {
 
 // requireViewer admits every user who may use the console. next must redact the keys that the user may not read.
 func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
-	return g.authorize(next, g.mayView, http.StatusUnauthorized, "may not run INFO, which the console requires. Log in as another user.")
+	return g.authorize(next, g.mayView, http.StatusUnauthorized,
+		"may not run INFO, which the console requires. Log in as another user.")
 }
 
 // requireFullAccess admits only the users for whom nothing has to be redacted.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
 		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|stats")), nil)
-	}, http.StatusForbidden, "may not view this. It requires read access to all keys and permission to run TROUPE STATS.")
+	}, http.StatusForbidden,
+		"may not view this. It requires read access to all keys and permission to run TROUPE STATS.")
 }

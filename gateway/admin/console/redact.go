@@ -35,7 +35,8 @@ func redactView(u *acl.User, text []byte) []byte {
 	v.Hot = readableKeys(u, v.Hot)
 	for i, f := range v.Findings {
 		if f.Key != "" && !u.MayRead([]byte(f.Key)) {
-			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary, Detail: "The key is hidden, because your user may not read it."}
+			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary,
+				Detail: "The key is hidden, because your user may not read it."}
 		} else if f.Name == "import" { // the detail may quote a key or a command from the source
 			v.Findings[i].Detail = "Details are shown only to users who may read all keys."
 		}
@@ -50,17 +51,22 @@ func redactView(u *acl.User, text []byte) []byte {
 // command cannot leak names by default.
 var keylessForRestricted = map[string]bool{
 	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "cluster": true,
-	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true, "role": true,
+	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true,
+	"role":    true,
 	"command": true, "config": true, "client": true, "latency": true, "sentinel": true, "lastsave": true, "wait": true,
-	"save": true, "bgsave": true, "bgrewriteaof": true, "shutdown": true, "flushall": true, "flushdb": true, "swapdb": true,
-	"memory|stats": true, "memory|doctor": true, "memory|purge": true, "acl|whoami": true, "acl|cat": true, "acl|genpass": true,
+	"save": true, "bgsave": true, "bgrewriteaof": true, "shutdown": true, "flushall": true, "flushdb": true,
+	"swapdb":       true,
+	"memory|stats": true, "memory|doctor": true, "memory|purge": true, "acl|whoami": true, "acl|cat": true,
+	"acl|genpass":   true,
 	"script|exists": true, "script|flush": true, "script|kill": true, "function|kill": true,
 	"troupe|status": true, "troupe|drain": true, "troupe|remove": true, "troupe|move": true, "troupe|rebalance": true,
 	"troupe|recover": true,
 }
 
 // scripts lists the scripting commands, which can call KEYS, SCAN or RANDOMKEY and return the result in any form.
-var scripts = map[string]bool{"eval": true, "evalsha": true, "eval_ro": true, "evalsha_ro": true, "fcall": true, "fcall_ro": true}
+var scripts = map[string]bool{
+	"eval": true, "evalsha": true, "eval_ro": true, "evalsha_ro": true, "fcall": true, "fcall_ro": true,
+}
 
 // mayReveal reports whether a command could show the user keys that it may not read. Commands with key arguments
 // cannot, because the node checks those against the user's rules.
@@ -95,7 +101,9 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
 	case "slowlog|get":
 		const argsIndex = 3 // position of the arguments in a SLOWLOG entry
-		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool { return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems) })
+		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool {
+			return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems)
+		})
 	}
 }
 

@@ -61,7 +61,8 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	// The command may have outlasted the original deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if o.auditText != "" && !out.Failed {
-		c.cfg.Log.Warn("write command executed from the console", "command", o.auditText, "from", r.RemoteAddr, "user", o.user.Name)
+		c.cfg.Log.Warn("write command executed from the console", "command", o.auditText, "from", r.RemoteAddr, "user",
+			o.user.Name)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(out) // the client may have disconnected
@@ -92,11 +93,13 @@ func (c *Console) execute(o *runRequest) runResult {
 	case info == nil:
 		return failed(string(why))
 	case !o.Unlocked && mayModify(info):
-		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.", Failed: true, Locked: true}
+		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.",
+			Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
 		return c.confirmFlush(o, info, args)
 	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
-		return failed("The console cannot run blocking or streaming commands. Use redis-cli for " + strings.ToUpper(info.FullName))
+		return failed("The console cannot run blocking or streaming commands. Use redis-cli for " +
+			strings.ToUpper(info.FullName))
 	case mayReveal(o.user, info):
 		return failed("The console runs " + strings.ToUpper(info.FullName) + " only for users who may read all keys, " +
 			"because its reply can contain any key.")
@@ -106,9 +109,12 @@ func (c *Console) execute(o *runRequest) runResult {
 
 // readOnlyAdminCommands lists the administrative commands that modify nothing.
 var readOnlyAdminCommands = map[string]bool{
-	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true, "troupe|stats": true,
-	"acl|whoami": true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true, "acl|genpass": true,
-	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true, "lastsave": true,
+	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true,
+	"troupe|stats": true,
+	"acl|whoami":   true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true,
+	"acl|genpass":    true,
+	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true,
+	"lastsave": true,
 }
 
 // mayModify reports whether a command may modify keys, settings, clients or the cluster.
@@ -137,8 +143,11 @@ func (c *Console) confirmFlush(o *runRequest, info *command.Info, args [][]byte)
 		return c.send(o, args[:last])
 	}
 	keys := c.send(o, [][]byte{[]byte("dbsize")}).Text
-	return runResult{Failed: true, Locked: true, Text: fmt.Sprintf("Not executed yet: this deletes %s on %d shards. To confirm, type: %s %s",
-		health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(d.Assignments), strings.ToUpper(info.Name), name)}
+	return runResult{Failed: true, Locked: true,
+		Text: fmt.Sprintf("Not executed yet: this deletes %s on %d shards. To confirm, type: %s %s",
+			health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(d.Assignments),
+			strings.ToUpper(info.Name),
+			name)}
 }
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.
@@ -163,7 +172,9 @@ func (c *Console) send(o *runRequest, args [][]byte) runResult {
 		return failed("No reply: " + err.Error())
 	}
 	redactReply(o.user, c.cfg.Server.Table, args, &v)
-	return runResult{Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError}
+	return runResult{
+		Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError,
+	}
 }
 
 func setupCommands(db int) [][]string {

@@ -30,7 +30,8 @@ func staticHandler() http.Handler {
 	if err != nil {
 		panic(err)
 	}
-	policy := "default-src 'none'; script-src 'self' 'sha256-" + importMapHash(string(index)) + "'; style-src 'self' 'unsafe-inline'; " +
+	policy := "default-src 'none'; script-src 'self' 'sha256-" + importMapHash(string(index)) +
+		"'; style-src 'self' 'unsafe-inline'; " +
 		"connect-src http: https:; img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'; form-action 'none'"
 	serve := http.FileServerFS(dir)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -46,7 +46,8 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 		reason := health.MoveReason(why)
 		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
 		if why == "evacuate" {
-			job.Name, job.Reason = "Drain "+health.NameOf(st, from), "The node is leaving, so its shards are moving to other nodes"
+			job.Name, job.Reason = "Drain "+
+				health.NameOf(st, from), "The node is leaving, so its shards are moving to other nodes"
 		}
 		at := slices.IndexFunc(all, func(j stats.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
 		if at < 0 {
@@ -65,7 +66,8 @@ func movesOf(st *session.ClusterStatus) (all []stats.Job) {
 	}
 	for _, m := range st.Planned {
 		// Skip planned load-balancing moves, which happen only if the imbalance persists.
-		if (m.Reason == "evacuate" || m.Reason == "shard_count") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
+		if (m.Reason == "evacuate" || m.Reason == "shard_count") && m.Shard < len(st.Shards) &&
+			st.Shards[m.Shard].To == 0 {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}
@@ -115,7 +117,8 @@ func (c *taskProgress) task(j *stats.Job, now time.Time) task {
 		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(c.total), j.Unit)}
 	if c.left < c.initialLeft && now.After(c.began) {
 		rate := float64(c.initialLeft-c.left) / now.Sub(c.began).Seconds()
-		w.SecondsLeft, w.Progress = float64(c.left)/rate, fmt.Sprintf("%s, %s per second", w.Progress, health.FormatCount(int64(rate)))
+		w.SecondsLeft, w.Progress =
+			float64(c.left)/rate, fmt.Sprintf("%s, %s per second", w.Progress, health.FormatCount(int64(rate)))
 	}
 	return w
 }

@@ -14,14 +14,18 @@ func TestDrainIsOneTask(t *testing.T) {
 	began := time.Now()
 	look := func(second int, sent int64) ([]task, string) { // four shards with 1,000 keys each
 		st, moving := session.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
-		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
+		st.Moves = []session.MoveStatus{
+			{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000},
+		}
 		for i := moving + 1; i < 4; i++ {
-			st.Shards[i].Keys, st.Planned = 1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
+			st.Shards[i].Keys, st.Planned =
+				1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
 		}
 		return p.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
 	}
 	look(0, 0)
-	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 || w[0].Progress != "2,000 of 4,000 keys, 200 per second" {
+	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 ||
+		w[0].Progress != "2,000 of 4,000 keys, 200 per second" {
 		t.Errorf("at the halfway point: %+v", w)
 	}
 	for second := 15; second < 90; second += 5 {

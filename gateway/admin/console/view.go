@@ -118,9 +118,12 @@ func newSecondStats(m *stats.Sample) secondStats {
 	if m == nil {
 		m = &stats.Sample{}
 	}
-	v, millis := &m.Values, func(part float64) float64 { return float64(m.Latency.Percentile(part).Microseconds()) / 1000 }
+	v, millis := &m.Values, func(part float64) float64 {
+		return float64(m.Latency.Percentile(part).Microseconds()) / 1000
+	}
 	return secondStats{
-		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn], Out: v[stats.BytesOut],
+		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn],
+		Out:    v[stats.BytesOut],
 		Memory: v[stats.Memory], Clients: v[stats.Clients], CPU: v[stats.CPU],
 		P50: millis(0.5), P99: millis(0.99), Max: millis(1), Latency: m.Latency.Pairs(),
 	}
@@ -206,7 +209,8 @@ func clusterBaseline(nodes []stats.Node) *stats.Baseline {
 
 func newNodeView(st *session.ClusterStatus, m *session.NodeStatus) nodeView {
 	n := nodeView{
-		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.State, Since: m.Since, IsLeader: m.Number == st.Leader, Witness: m.Witness,
+		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.State, Since: m.Since,
+		IsLeader: m.Number == st.Leader, Witness: m.Witness,
 		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing, nodeReport: nodeReport{Age: -1},
 	}
 	if m.Host != "" {

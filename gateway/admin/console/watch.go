@@ -53,7 +53,8 @@ type statsReport struct {
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
+		cfg: cfg, srv: cfg.Server, done: make(chan struct{}),
+		statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
 		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]bool{},
 	}
 }
@@ -79,7 +80,8 @@ func (w *watcher) run(ctx context.Context) {
 			w.pollNodes(time.Now())
 		}
 		if watched {
-			if disconnected = len(w.disconnectedNodes()); n%ticksPerSecond == 1 || changed || disconnected != wasDisconnected {
+			if disconnected = len(w.disconnectedNodes()); n%ticksPerSecond == 1 || changed ||
+				disconnected != wasDisconnected {
 				w.broadcast(w.currentView(ctx))
 			}
 		}
@@ -115,7 +117,8 @@ func (w *watcher) checkAlerts(ctx context.Context, d *topology.Topology, tick in
 	case tick == 0:
 		w.pollNodes(time.Now())
 	case tick == ticksPerSecond:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), d.ClusterName, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), d.ClusterName,
+			w.srv.Config.Value("alert-webhook"), w.cfg.Log)
 	}
 }
 
@@ -136,7 +139,8 @@ func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	defer w.mu.Unlock()
 	d := w.srv.Env.Topology.Load()
 	for n, t := range w.reports {
-		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.PeerNet.Reachable(n) {
+		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation &&
+			!w.srv.PeerNet.Reachable(n) {
 			nodes = append(nodes, n)
 		}
 	}

@@ -65,7 +65,8 @@ func Evaluate(c *Cluster) []Finding {
 	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
 		first := healthyFinding(c)
 		if len(all) > 0 {
-			first = Finding{Name: "healthy", Level: OK, Summary: "All data is available. There are no new alerts.", Detail: countIs(len(all), "alert") + " silenced."}
+			first = Finding{Name: "healthy", Level: OK, Summary: "All data is available. There are no new alerts.",
+				Detail: countIs(len(all), "alert") + " silenced."}
 		}
 		all = append(all, first)
 	}
@@ -75,7 +76,9 @@ func Evaluate(c *Cluster) []Finding {
 			f.Command = c.Target.Shell(f.Action)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(severityRank[b.Level], severityRank[a.Level]) })
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Compare(severityRank[b.Level], severityRank[a.Level])
+	})
 	return all
 }
 
@@ -113,8 +116,12 @@ func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence 
 
 // checks lists the health checks. Findings of equal severity are shown in this order.
 var checks = []func(*Cluster) *Finding{
-	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull), perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes, checkUnderReplicated, perNode(checkLastSave), perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard, perNode(checkLatency), perNode(checkClients),
-	perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkSyncTime), perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount, checkVersions, checkImport,
+	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull),
+	perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes, checkUnderReplicated,
+	perNode(checkLastSave), perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard,
+	perNode(checkLatency), perNode(checkClients),
+	perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkSyncTime), perNode(checkCertificate),
+	perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount, checkVersions, checkImport,
 }
 
 // silenced reports whether the alert-silence setting has an unexpired entry for the named finding.
@@ -141,11 +148,13 @@ func checkQuorum(c *Cluster) *Finding {
 	const summary = "This node has lost quorum."
 	if missing == "" {
 		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or the machines are overloaded."}
+			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or " +
+				"the machines are overloaded."}
 	}
 	return &Finding{
 		Name: "no_quorum", Level: Critical, Summary: summary,
-		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". If they are permanently lost, the remaining nodes can recover without them.",
+		Detail: "It will not serve any keys until enough of these nodes return: " + missing +
+			". If they are permanently lost, the remaining nodes can recover without them.",
 		Action: "TROUPE RECOVER", ActionLabel: "Recover without them",
 	}
 }
@@ -160,7 +169,8 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	if down == 0 || !st.Quorum {
 		return nil
 	}
-	f := &Finding{Name: "shards_unavailable", Level: Critical, Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
+	f := &Finding{Name: "shards_unavailable", Level: Critical,
+		Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
 	var why []string
 	for _, n := range unresponsiveNodes(st) {
 		if n.Shards == 0 || c.partitionedFrom(n.Number) {
@@ -169,11 +179,13 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		detail := DisplayName(n) + " stopped responding" + agoSuffix(c, n) + "."
 		switch {
 		case promotionCandidates(st, n) != "":
-			detail += " " + promotionCandidates(st, n) + " has an in-sync replica and will take over shortly. No action is needed: commands wait, and no data is lost."
+			detail += " " + promotionCandidates(st, n) + " has an in-sync replica and will take over shortly. No " +
+				"action is needed: commands wait, and no data is lost."
 		case len(n.InSync) > 0:
 			detail += " Its replicas are not responding either."
 		case st.Node(n.StoredAt) != nil:
-			detail += " Restart it. If it is permanently lost, " + DisplayName(st.Node(n.StoredAt)) + " has a replica of its data on disk."
+			detail += " Restart it. If it is permanently lost, " + DisplayName(st.Node(n.StoredAt)) +
+				" has a replica of its data on disk."
 			detail += f.suggestRemoval("Remove it and use the on-disk replica", n)
 		case n.OnDisk:
 			detail += " Restart it: its data is on its disk and will be recovered."
@@ -200,7 +212,8 @@ func checkDownNodes(c *Cluster) *Finding {
 		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
 			summary = append(summary, DisplayName(n)+" is down.")
 			why = append(why, DisplayName(n)+" has not responded"+forSuffix(c, n)+
-				". Restart it when you can, or remove it from the cluster."+f.suggestRemoval("Remove "+DisplayName(n), n))
+				". Restart it when you can, or remove it from the cluster."+
+				f.suggestRemoval("Remove "+DisplayName(n), n))
 		}
 	}
 	if summary == nil {
@@ -223,7 +236,8 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Restarting && n.Shards == 0 && st.Quorum {
 			f = f.merge(warning("node_restarting", DisplayName(n)+" was stopped and is expected to restart.",
-				"Other nodes are serving its keys. Restart it. Re-replication starts only after replace-after seconds."))
+				"Other nodes are serving its keys. Restart it. Re-replication starts only after replace-after "+
+					"seconds."))
 		}
 	}
 	if f == nil {
@@ -232,8 +246,10 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	if checkUnavailableShards(c) == nil {
 		f.Summary += " All data is available."
 	}
-	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.ReplicationFactor > 1 {
-		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.", countIs(short, "shard"))
+	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 &&
+		st.ReplicationFactor > 1 {
+		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
+			countIs(short, "shard"))
 	}
 	return f
 }
@@ -249,7 +265,8 @@ func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 // underReplicated counts the available shards that have no in-sync replica, among those whose primary include accepts.
 func underReplicated(st *session.ClusterStatus, include func(primary *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
-		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
+		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up &&
+			(len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
 			shards++
 		}
 	}
@@ -269,10 +286,13 @@ func checkUnderReplicated(c *Cluster) *Finding {
 	}
 	f := &Finding{
 		Name: "under_replicated", Level: Warn, Summary: fmt.Sprintf("%s under-replicated.", countIs(short, "shard")),
-		Detail: "If their primary failed now, its latest writes would be lost. Re-replication is automatic; do not stop any node until it finishes. A replica is created only on a node where it fits within maxmemory, so if this persists, raise maxmemory or add a node.",
+		Detail: "If their primary failed now, its latest writes would be lost. Re-replication is automatic; do not " +
+			"stop any node until it finishes. A replica is created only on a node where it fits within maxmemory, so " +
+			"if this persists, raise maxmemory or add a node.",
 	}
 	if len(c.partitions()) > 0 {
-		f.Detail = "If their primary failed now, its latest writes would be lost. A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is resolved."
+		f.Detail = "If their primary failed now, its latest writes would be lost. A primary cannot sync a replica " +
+			"that it cannot reach; do not stop any node until the partition is resolved."
 	}
 	return f
 }
@@ -284,8 +304,11 @@ func checkShardCount(c *Cluster) *Finding {
 		return nil
 	}
 	return &Finding{
-		Name: "too_few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.", nodes-shards, nodes),
-		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
+		Name: "too_few_shards", Level: Warn,
+		Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.",
+			nodes-shards, nodes),
+		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe " +
+			"backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
 	}
 }
 
@@ -299,23 +322,30 @@ func healthyFinding(c *Cluster) Finding {
 		f.Detail = drainedNodeMessage(st) + " " + shards + " served by the other nodes."
 	case nodes < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
 		return Finding{Name: "empty", Level: Unused, Summary: "The cluster is ready and empty.",
-			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable replication."}
+			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable " +
+				"replication."}
 	case nodes < 2:
 		f.Detail = shards + " served by a single node. Start a second node to enable replication."
 	case st.ReplicationFactor < 2:
-		f.Detail = fmt.Sprintf("%s available on %d of %d nodes. Replication is off: if a node fails, its keys become unavailable or are lost.", shards, nodes, nodes)
+		f.Detail = fmt.Sprintf("%s available on %d of %d nodes. Replication is off: if a node fails, its keys become "+
+			"unavailable or are lost.", shards, nodes, nodes)
 		f.Action, f.ActionLabel = "CONFIG SET replication-factor 2", "Enable replication"
 	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
 		f.Summary = "All data is available. No action is needed."
-		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. More replicas are still syncing. Until they finish, the cluster tolerates fewer failures than the replication factor implies.", shards, nodes, nodes)
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. More replicas are still syncing. "+
+			"Until they finish, the cluster tolerates fewer failures than the replication factor implies.", shards,
+			nodes, nodes)
 	case quorumCriticalNode(st) != nil && len(st.Nodes) > 2:
-		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum until more nodes become voters, which happens automatically.",
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum until "+
+			"more nodes become voters, which happens automatically.",
 			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)))
 	case quorumCriticalNode(st) != nil:
-		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum. Add a third node, or a witness with `%s`.",
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Losing %s would lose quorum. Add a "+
+			"third node, or a witness with `%s`.",
 			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)), st.JoinCommand+" --witness")
 	default:
-		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Any one node can fail without data loss.", shards, nodes, nodes)
+		f.Detail = fmt.Sprintf("%s available and replicated on %d of %d nodes. Any one node can fail without "+
+			"data loss.", shards, nodes, nodes)
 	}
 	return f
 }
@@ -372,11 +402,14 @@ func StopAdvice(c *Cluster) (summary, why string) {
 	case len(alive) < dataNodeCount(st) || len(unresponsiveNodes(st)) > 0:
 		return "Do not stop another node.", "A node is already down or leaving"
 	case st.ReplicationFactor < 2:
-		return "Any node can be stopped gracefully; it hands off its keys first.", "Replication is off, so a crash can lose a node's keys"
+		return "Any node can be stopped gracefully; it hands off its keys first.",
+			"Replication is off, so a crash can lose a node's keys"
 	case unreplicated > 0:
-		return "Do not stop any node.", fmt.Sprintf("Re-replication is in progress: %s no in-sync replica", nodesHave(unreplicated))
+		return "Do not stop any node.",
+			fmt.Sprintf("Re-replication is in progress: %s no in-sync replica", nodesHave(unreplicated))
 	case quorumCriticalNode(st) != nil:
-		return "Do not power off " + DisplayName(quorumCriticalNode(st)) + ".", "The cluster would lose quorum. A graceful shutdown is safe"
+		return "Do not power off " + DisplayName(quorumCriticalNode(st)) +
+			".", "The cluster would lose quorum. A graceful shutdown is safe"
 	}
 	return "Any one node can be stopped now.", ""
 }

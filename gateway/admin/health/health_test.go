@@ -12,12 +12,15 @@ import (
 
 // threeNodes returns a cluster of three nodes with four shards each, at the given replication factor.
 func threeNodes(replicationFactor int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: replicationFactor}}
+	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3},
+		ReplicationStatus: session.ReplicationStatus{ReplicationFactor: replicationFactor}}
 	for i := range 12 {
 		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: topology.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n := session.NodeStatus{Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4}}
+		n := session.NodeStatus{
+			Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4},
+		}
 		if replicationFactor > 1 {
 			n.InSync = []topology.MemberNumber{topology.MemberNumber((i+1)%3 + 1)}
 		}
@@ -42,22 +45,40 @@ func TestEvaluate(t *testing.T) {
 		says   []string // substrings of the first finding's summary and detail
 		cure   string
 	}{
-		"healthy":                {2, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
-		"one voter":              {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{2} }, OK, []string{"Losing b would lose quorum"}, ""},
-		"just bootstrapped":      {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1, 2} }, OK, []string{"until more nodes become voters"}, ""},
-		"second replica syncing": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []topology.MemberNumber{3} }, OK, []string{"still syncing"}, ""},
+		"healthy": {2, func(*session.ClusterStatus) {}, OK,
+			[]string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
+		"one voter": {2, func(st *session.ClusterStatus) {
+			st.Voters = []topology.MemberNumber{2}
+		}, OK, []string{"Losing b would lose quorum"}, ""},
+		"just bootstrapped": {2, func(st *session.ClusterStatus) {
+			st.Voters = []topology.MemberNumber{1, 2}
+		}, OK, []string{"until more nodes become voters"}, ""},
+		"second replica syncing": {3, func(st *session.ClusterStatus) {
+			st.Nodes[0].Syncing = []topology.MemberNumber{3}
+		}, OK, []string{"still syncing"}, ""},
 		"two nodes and a witness": {2, func(st *session.ClusterStatus) {
-			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true}}
+			st.Nodes[2] = session.NodeStatus{
+				Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true},
+			}
 			for i := range st.Shards {
 				st.Shards[i].Primary = topology.MemberNumber(i%2 + 1)
 			}
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node can fail"}, ""},
-		"replication off":                  {1, func(*session.ClusterStatus) {}, OK, []string{"No action is needed", "Replication is off"}, "CONFIG SET replication-factor 2"},
-		"failed with a replica":            {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable", "b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
-		"failed without a replica":         {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"}, "TROUPE REMOVE b"},
-		"failed with data on disk":         {1, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Restart it", "disk"}, "TROUPE REMOVE b"},
-		"failed together with its replica": {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"replicas are not responding"}, ""},
+		"replication off": {1, func(*session.ClusterStatus) {}, OK,
+			[]string{"No action is needed", "Replication is off"}, "CONFIG SET replication-factor 2"},
+		"failed with a replica": {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable",
+			"b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
+		"failed without a replica": {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"},
+			"TROUPE REMOVE b"},
+		"failed with data on disk": {1, func(st *session.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].OnDisk = true
+		}, Critical, []string{"Restart it", "disk"}, "TROUPE REMOVE b"},
+		"failed together with its replica": {2, func(st *session.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[2].State = session.Unreachable
+		}, Critical, []string{"replicas are not responding"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].Shards = 0
@@ -67,9 +88,16 @@ func TestEvaluate(t *testing.T) {
 				}
 			}
 		}, Warn, []string{"b is down. All data is available."}, "TROUPE REMOVE b"},
-		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 nodes cannot be the primary", "--shards"}, ""},
-		"replica missing":        {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
-		"no quorum":              {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Quorum = false }, Critical, []string{"lost quorum", "b"}, "TROUPE RECOVER"},
+		"more nodes than shards": {2, func(st *session.ClusterStatus) {
+			st.Shards = st.Shards[:2]
+		}, Warn, []string{"1 of 3 nodes cannot be the primary", "--shards"}, ""},
+		"replica missing": {2, func(st *session.ClusterStatus) {
+			st.Nodes[0].InSync = nil
+		}, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
+		"no quorum": {2, func(st *session.ClusterStatus) {
+			failSecondNode(st)
+			st.Quorum = false
+		}, Critical, []string{"lost quorum", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := threeNodes(c.copies)
@@ -93,15 +121,21 @@ func TestEvaluate(t *testing.T) {
 // During a graceful restart no re-replication starts, and neither the status nor the findings claim that it does.
 func TestGracefulRestart(t *testing.T) {
 	for _, state := range []topology.State{topology.Leaving, topology.Down} {
-		d := &topology.Topology{Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3}}
+		d := &topology.Topology{
+			Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3},
+		}
 		for i, name := range []string{"a", "b", "c"} {
-			m := topology.Member{Number: topology.MemberNumber(i + 1), Name: name, Status: topology.Status{State: topology.Up}}
+			m := topology.Member{
+				Number: topology.MemberNumber(i + 1), Name: name, Status: topology.Status{State: topology.Up},
+			}
 			m.IncarnationID = topology.IncarnationID(i + 1)
 			d.Members = append(d.Members, m)
 		}
 		d.Members[1].State, d.Members[1].Restarting = state, true
 		d.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
-		d.Assignments = []topology.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3}}
+		d.Assignments = []topology.Assignment{
+			{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3},
+		}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
@@ -109,7 +143,8 @@ func TestGracefulRestart(t *testing.T) {
 			}
 		}
 		all := Evaluate(&Cluster{Status: st})
-		if len(all) != 1 || all[0].Name != "node_restarting" || !strings.Contains(all[0].Detail, "3 shards are under-replicated") {
+		if len(all) != 1 || all[0].Name != "node_restarting" ||
+			!strings.Contains(all[0].Detail, "3 shards are under-replicated") {
 			t.Errorf("%s: %+v", state, all)
 		}
 	}
@@ -126,22 +161,38 @@ func TestVitals(t *testing.T) {
 		"b is slower than usual":                        func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 4 },
 		"9,000 client connections; the limit is 10,000": func(n *node) { n.Vitals.MaxClients = 10_000 },
 		"has 20 MB of unread output":                    func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
-		"b is refusing writes":                          func(n *node) { n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200" },
-		"Writes are refused":                            func(n *node) { n.Vitals.TooFewReplicas = true },
-		"is 85% full":                                   func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
-		"There are no new alerts":                       func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200" },
-		"takes 300 ms to sync":                          func(n *node) { n.Vitals.SyncMillis = 300 },
-		"could not be saved":                            func(n *node) { n.Vitals.SaveFailed = true },
-		"expires in 3 days":                             func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
-		"One key uses 70 MB":                            func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
-		"recovered from a panic":                        func(n *node) { n.Vitals.Panics = 1 },
-		"One key accounts for 50% of all":               func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
-		"No action is needed.":                          func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4 },
-		"Shard 4 runs 12.0 times":                       func(n *node) { n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}} },
+		"b is refusing writes": func(n *node) {
+			n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200"
+		},
+		"Writes are refused": func(n *node) { n.Vitals.TooFewReplicas = true },
+		"is 85% full": func(n *node) {
+			n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200"
+		},
+		"There are no new alerts": func(n *node) {
+			n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200"
+		},
+		"takes 300 ms to sync":   func(n *node) { n.Vitals.SyncMillis = 300 },
+		"could not be saved":     func(n *node) { n.Vitals.SaveFailed = true },
+		"expires in 3 days":      func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
+		"One key uses 70 MB":     func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
+		"recovered from a panic": func(n *node) { n.Vitals.Panics = 1 },
+		"One key accounts for 50% of all": func(n *node) {
+			n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "k", Busy: 0.2}}, 0.4
+		},
+		"No action is needed.": func(n *node) {
+			n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4
+		},
+		"Shard 4 runs 12.0 times": func(n *node) {
+			n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}}
+		},
 	} {
-		n := node{Number: 2, MemoryLimit: 1000, History: stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}}}
+		n := node{
+			Number: 2, MemoryLimit: 1000, History: stats.Series{Step: 1,
+				Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}},
+		}
 		change(&n)
-		if f := Evaluate(&Cluster{Status: threeNodes(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
+		if f := Evaluate(&Cluster{Status: threeNodes(2), Nodes: []node{n, {Number: 1}, {Number: 3}},
+			Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
 			t.Errorf("got %+v, want %s", f, want)
 		}
 	}
@@ -150,9 +201,12 @@ func TestVitals(t *testing.T) {
 // The journal reports what changed between two topologies.
 func TestJournal(t *testing.T) {
 	at := func(epoch uint64, change func(*topology.Topology)) *topology.Topology {
-		d := &topology.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]topology.Assignment, 6)}
+		d := &topology.Topology{
+			Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]topology.Assignment, 6),
+		}
 		for i, name := range []string{"a", "b"} {
-			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i + 1), Name: name, Incarnation: 1, Status: topology.Status{State: topology.Up}})
+			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i + 1), Name: name,
+				Incarnation: 1, Status: topology.Status{State: topology.Up}})
 		}
 		for i := range d.Assignments {
 			d.Assignments[i].Primary = 1
@@ -187,7 +241,8 @@ func TestJournal(t *testing.T) {
 	for _, e := range j.All() {
 		got = append(got, e.Message)
 	}
-	want := "a took over 3 shards from b, which had been unresponsive for 2.6 s; b went down; 3 shards moved from a to b: evening out the number of shards per node"
+	want := "a took over 3 shards from b, which had been unresponsive for 2.6 s; b went down; 3 shards moved from a " +
+		"to b: evening out the number of shards per node"
 	if s := strings.Join(got, "; "); s != want {
 		t.Errorf("got  %s\nwant %s", s, want)
 	}
@@ -220,7 +275,9 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
 		verdict += f.Summary + " " + f.Detail + " " + f.Command + "\n"
 	}
-	for _, want := range []string{"disk of a", "b is refusing writes", "disk of c", "d is down", "e is down", "remove d", "remove e"} {
+	for _, want := range []string{
+		"disk of a", "b is refusing writes", "disk of c", "d is down", "e is down", "remove d", "remove e",
+	} {
 		if !strings.Contains(verdict, want) {
 			t.Errorf("%q is missing:\n%s", want, verdict)
 		}

@@ -19,13 +19,16 @@ func checkImport(c *Cluster) *Finding {
 	if m == nil {
 		return nil
 	}
-	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + m.Source + ".", Detail: "Clients can read now, and can write after the switch."}
+	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + m.Source + ".",
+		Detail: "Clients can read now, and can write after the switch."}
 	switch {
 	case m.Problem != "":
-		return warning("import", "The cluster is out of sync with "+m.Source+".", "Clients cannot write and may read stale values: "+m.Problem+".").
+		return warning("import", "The cluster is out of sync with "+m.Source+".",
+			"Clients cannot write and may read stale values: "+m.Problem+".").
 			withAction("Stop the import", "TROUPE IMPORT STOP")
 	case !m.Following:
-		f.Summary, f.Detail = "The cluster is importing from "+m.Source+".", "Clients can read once the full sync has finished."
+		f.Summary, f.Detail = "The cluster is importing from "+m.Source+
+			".", "Clients can read once the full sync has finished."
 	case m.Checking:
 		f.Detail = "All keys are being compared. " + f.Detail
 	case m.Equal:

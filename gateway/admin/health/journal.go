@@ -76,7 +76,9 @@ func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
 	}
 	for _, loss := range d.Losses {
 		if !slices.Contains(before.Losses, loss) {
-			j.add(Event{At: now, Message: "Data was lost: " + DescribeLoss(session.LossStatusOf(loss)), Label: "data lost"})
+			j.add(Event{
+				At: now, Message: "Data was lost: " + DescribeLoss(session.LossStatusOf(loss)), Label: "data lost",
+			})
 		}
 	}
 	j.recordMoves(before, d, now)
@@ -110,7 +112,8 @@ func restarted(before, now *topology.Member) bool {
 }
 
 func describeFailover(d, before *topology.Topology, t *topology.Failover) string {
-	summary := fmt.Sprintf("%s took over %d shards from %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
+	summary := fmt.Sprintf("%s took over %d shards from %s",
+		nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
 	if t.UnresponsiveMillis > 0 {
 		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(t.UnresponsiveMillis)/1000)
 	}
@@ -129,14 +132,17 @@ func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 	var moves []shardMove
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]
-		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt || is.PromotedFrom != 0 && !is.FromSwitchover() {
+		if was.Primary == is.Primary || was.Primary == 0 || is.Primary == 0 || is.LostAt != was.LostAt ||
+			is.PromotedFrom != 0 && !is.FromSwitchover() {
 			continue
 		}
 		why := session.MoveReason(is)
 		if is.PreferredPrimary != 0 || was.PreferredPrimary != 0 {
 			why = "restart"
 		}
-		at := slices.IndexFunc(moves, func(w shardMove) bool { return w.from == was.Primary && w.to == is.Primary && w.reason == why })
+		at := slices.IndexFunc(moves, func(w shardMove) bool {
+			return w.from == was.Primary && w.to == is.Primary && w.reason == why
+		})
 		if at < 0 {
 			at, moves = len(moves), append(moves, shardMove{from: was.Primary, to: is.Primary, reason: why, shard: i})
 		}
@@ -154,7 +160,10 @@ func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 		if w.shards == 1 {
 			what = fmt.Sprintf("Shard %d", w.shard)
 		}
-		j.add(Event{At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", what, nameIn(d, before, w.from), nameIn(d, before, w.to), MoveReason(w.reason)), move: w})
+		j.add(Event{
+			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", what, nameIn(d, before, w.from),
+				nameIn(d, before, w.to), MoveReason(w.reason)), move: w,
+		})
 	}
 }
 

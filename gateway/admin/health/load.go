@@ -38,7 +38,8 @@ func checkHotKey(c *Cluster) *Finding {
 	}
 	k := &hot[0]
 	f := warning("hot_key", fmt.Sprintf("One key accounts for %.0f%% of all command time.", 100*k.Fraction),
-		fmt.Sprintf("%q is accessed %s times per second. It lives on one shard, so adding nodes will not help. Use client-side caching (CLIENT TRACKING), or split it into several keys.",
+		fmt.Sprintf("%q is accessed %s times per second. It lives on one shard, so adding nodes will not help. Use "+
+			"client-side caching (CLIENT TRACKING), or split it into several keys.",
 			k.Name, FormatCount(int64(k.Calls))))
 	f.Key = k.Name
 	return f
@@ -55,11 +56,14 @@ func checkHotShard(c *Cluster) *Finding {
 		}
 	}
 	mean := float64(all) / float64(max(len(c.Status.Shards), 1))
-	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean || len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
+	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean ||
+		len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
 		return nil
 	}
-	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times the average number of commands.", busiest.Shard, float64(busiest.Rate)/mean),
-		"A shard can use at most one CPU core. Other busy shards are moved off its node automatically. If many keys share one {tag}, spread them across several tags.")
+	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times the average number of commands.",
+		busiest.Shard, float64(busiest.Rate)/mean),
+		"A shard can use at most one CPU core. Other busy shards are moved off its node automatically. If many keys "+
+			"share one {tag}, spread them across several tags.")
 }
 
 func checkStalledTasks(c *Cluster) *Finding {
@@ -67,7 +71,8 @@ func checkStalledTasks(c *Cluster) *Finding {
 		return nil
 	}
 	return warning("task_stalled", "A background task has made no progress for a minute.",
-		c.Stalled+". It resumes automatically when it can. The log shows what it is waiting for; a common cause is a node that is out of memory.")
+		c.Stalled+". It resumes automatically when it can. The log shows what it is waiting for; a common cause is a "+
+			"node that is out of memory.")
 }
 
 func checkVersions(c *Cluster) *Finding {

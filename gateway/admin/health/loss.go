@@ -23,7 +23,8 @@ func checkDataLoss(c *Cluster) *Finding {
 	}
 	why = append(why, "Check the data and restore what is missing. This is reported until you acknowledge it.")
 	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(why, " ")}
-	return f.withAction("Acknowledge the loss", "TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
+	return f.withAction("Acknowledge the loss",
+		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
 }
 
 // DescribeLoss describes a data loss, as a sentence without the final period.

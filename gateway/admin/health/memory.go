@@ -25,7 +25,8 @@ func checkMemory(p *nodeStats) *Finding {
 	case used >= usageThreshold*limit:
 		return warning("memory", fmt.Sprintf("%s has used %.0f%% of its memory.", p.name, 100*used/limit), why)
 	case used+p.Vitals.Growth*memoryForecast.Seconds() > limit:
-		return warning("memory", fmt.Sprintf("At the current growth rate, %s will run out of memory in %s.", p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
+		return warning("memory", fmt.Sprintf("At the current growth rate, %s will run out of memory in %s.",
+			p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
 	}
 	return nil
 }
@@ -46,7 +47,8 @@ func withoutMaxMemory(m *stats.MemoryVitals) string {
 	if m.MaxMemory > 0 {
 		cause = "maxmemory is not below the memory of its " + place
 	}
-	return "Because " + cause + ", it will neither evict keys nor refuse writes. The operating system will kill it when the " +
+	return "Because " + cause +
+		", it will neither evict keys nor refuse writes. The operating system will kill it when the " +
 		place + " runs out of memory. Set maxmemory to about 70% of that memory, or add a node."
 }
 
@@ -56,13 +58,17 @@ const shardWarnUtilization = 0.75
 // checkShardCapacity reports a shard that is near its maximum size, which is independent of free memory.
 func checkShardCapacity(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
-	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an OOM error, "+
-		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.", data.Capacity>>30)
+	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+
+		"OOM error, "+
+		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.",
+		data.Capacity>>30)
 	switch {
 	case m.ShardUtilization >= 1:
-		return &Finding{Name: "shard_full", Level: Critical, Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Detail: why}
+		return &Finding{Name: "shard_full", Level: Critical,
+			Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Detail: why}
 	case m.ShardUtilization >= shardWarnUtilization:
-		return warning("shard_full", fmt.Sprintf("Shard %d on %s is %.0f%% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
+		return warning("shard_full",
+			fmt.Sprintf("Shard %d on %s is %.0f%% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
 	}
 	return nil
 }

@@ -28,7 +28,9 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		n := stats.Node{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}
 		n.History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 90}}}}
 		n.Vitals.Memory, n.Vitals.Evicts = tc.memory, tc.memory.MaxMemory > 0 && tc.memory.Policy == "allkeys-lru"
-		f := Evaluate(&Cluster{Status: threeNodes(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]
+		f := Evaluate(&Cluster{
+			Status: threeNodes(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000,
+		})[0]
 		if !strings.Contains(f.Summary, tc.say) || !strings.Contains(f.Detail, tc.why) {
 			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.say, tc.why)
 		}

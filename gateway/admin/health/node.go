@@ -58,7 +58,8 @@ func checkLatency(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("high_latency", p.name+" is slower than usual.",
-		fmt.Sprintf("Its p99 latency has been at least %.1f ms for 30 s. The usual value is at most %.2f ms.", v.P99, v.Baseline.P99[1])).
+		fmt.Sprintf("Its p99 latency has been at least %.1f ms for 30 s. The usual value is at most %.2f ms.",
+			v.P99, v.Baseline.P99[1])).
 		withAction("Show slow commands", "SLOWLOG GET")
 }
 
@@ -67,8 +68,10 @@ func checkClients(p *nodeStats) *Finding {
 	if limit == 0 || float64(connected) <= usageThreshold*float64(limit) {
 		return nil
 	}
-	return warning("clients", fmt.Sprintf("%s has %s client connections; the limit is %s.", p.name, FormatCount(connected), FormatCount(limit)),
-		"Connections beyond maxclients are refused. Look for an application that leaks connections, or raise the limit.").
+	return warning("clients", fmt.Sprintf("%s has %s client connections; the limit is %s.",
+		p.name, FormatCount(connected), FormatCount(limit)),
+		"Connections beyond maxclients are refused. Look for an application that leaks connections, or raise "+
+			"the limit.").
 		withAction("Double maxclients", fmt.Sprint("CONFIG SET maxclients ", 2*limit))
 }
 
@@ -76,24 +79,29 @@ func checkOutputBuffers(p *nodeStats) *Finding {
 	if p.Vitals.MaxOutputBuffer < maxOutputBuffer {
 		return nil
 	}
-	return warning("output_buffer", fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
-		"The output buffer uses the node's memory. Find the client with the largest omem, and make it read faster or disconnect it.").withAction("Show clients", "CLIENT LIST")
+	return warning("output_buffer",
+		fmt.Sprintf("A client of %s has %d MB of unread output.", p.name, p.Vitals.MaxOutputBuffer/1e6),
+		"The output buffer uses the node's memory. Find the client with the largest omem, and make it read faster or "+
+			"disconnect it.").withAction("Show clients", "CLIENT LIST")
 }
 
 func checkDiskFull(p *nodeStats) *Finding {
 	if !p.Vitals.DiskFull {
 		return nil
 	}
-	return &Finding{Name: "disk_full", Level: Critical, Summary: p.name + " is refusing writes, because it cannot write to its disk.",
-		Detail: "Reads still work. Free up space on that disk, and writes resume automatically."}
+	return &Finding{Name: "disk_full", Level: Critical,
+		Summary: p.name + " is refusing writes, because it cannot write to its disk.",
+		Detail:  "Reads still work. Free up space on that disk, and writes resume automatically."}
 }
 
 func checkMinReplicas(p *nodeStats) *Finding {
 	if !p.Vitals.TooFewReplicas {
 		return nil
 	}
-	return &Finding{Name: "too_few_replicas", Level: Critical, Summary: "Writes are refused, because some shards have fewer in-sync replicas than min-replicas-to-write.",
-		Detail: "Reads still work. That setting does not count the primary, so it must be less than both replication-factor and the number of nodes that are up."}
+	return &Finding{Name: "too_few_replicas", Level: Critical,
+		Summary: "Writes are refused, because some shards have fewer in-sync replicas than min-replicas-to-write.",
+		Detail: "Reads still work. That setting does not count the primary, so it must be less than both " +
+			"replication-factor and the number of nodes that are up."}
 }
 
 func checkDiskUsage(p *nodeStats) *Finding {
@@ -109,7 +117,8 @@ func checkSyncTime(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.SyncMillis),
-		"With appendfsync always, every write waits this long. With other policies, a power failure loses more writes. Check what else is using the disk.")
+		"With appendfsync always, every write waits this long. With other policies, a power failure loses more "+
+			"writes. Check what else is using the disk.")
 }
 
 func checkLastSave(p *nodeStats) *Finding {
@@ -117,7 +126,8 @@ func checkLastSave(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("save_failed", "The last snapshot could not be saved.",
-		"See the log for the cause. If save points and stop-writes-on-bgsave-error are set, writes are refused until a save succeeds.").withAction("Retry the save", "BGSAVE")
+		"See the log for the cause. If save points and stop-writes-on-bgsave-error are set, writes are refused until "+
+			"a save succeeds.").withAction("Retry the save", "BGSAVE")
 }
 
 // checkUnloadedSnapshot reports a snapshot file with data that the cluster does not have. Typically the cluster was
@@ -128,9 +138,11 @@ func checkUnloadedSnapshot(p *nodeStats) *Finding {
 		return nil
 	}
 	return warning("snapshot_not_loaded", p.name+" has a snapshot with data that the cluster has not loaded.",
-		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be overwritten. "+
+		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be "+
+			"overwritten. "+
 			"If you need its data, run `troupe import %s` on that machine, which replaces all keys. "+
-			"Then move the file out of that directory.", file.Path, time.UnixMilli(file.Modified).UTC().Format(time.RFC3339),
+			"Then move the file out of that directory.", file.Path,
+			time.UnixMilli(file.Modified).UTC().Format(time.RFC3339),
 			suggest.Quote(file.Path)))
 }
 
@@ -144,7 +156,8 @@ func checkCertificate(p *nodeStats) *Finding {
 		when = "expires in " + FormatSeconds(left/1000)
 	}
 	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", p.name, when),
-		"Other nodes will not connect to a node whose certificate has expired. Replace the --tls-cert and --tls-key files. No restart is needed.")
+		"Other nodes will not connect to a node whose certificate has expired. Replace the --tls-cert and --tls-key "+
+			"files. No restart is needed.")
 }
 
 func checkLargeKey(p *nodeStats) *Finding {
@@ -153,7 +166,8 @@ func checkLargeKey(p *nodeStats) *Finding {
 		return nil
 	}
 	f := warning("big_key", fmt.Sprintf("One key uses %s MB.", FormatCount(k.Bytes/1e6)),
-		fmt.Sprintf("%q cannot be spread across nodes, and reading all of it is slow. Split it into several keys.", k.Name))
+		fmt.Sprintf("%q cannot be spread across nodes, and reading all of it is slow. Split it into several keys.",
+			k.Name))
 	f.Key = k.Name
 	return f
 }
@@ -162,5 +176,6 @@ func checkPanics(p *nodeStats) *Finding {
 	if p.Vitals.Panics == 0 {
 		return nil
 	}
-	return warning("panic", p.name+" recovered from a panic and is still running.", "A command failed because of a bug in Troupe. Please report it and include the node's log.")
+	return warning("panic", p.name+" recovered from a panic and is still running.",
+		"A command failed because of a bug in Troupe. Please report it and include the node's log.")
 }

@@ -30,7 +30,8 @@ func (c *Cluster) partitions() (all []partition) {
 		}
 		for j := range st.Nodes {
 			to := &st.Nodes[j]
-			if millis := c.Nodes[i].Vitals.Unreachable[int(to.Number)]; millis >= partitionMillis && to.State != topology.Down.String() {
+			if millis := c.Nodes[i].Vitals.Unreachable[int(to.Number)]; millis >= partitionMillis &&
+				to.State != topology.Down.String() {
 				all = append(all, partition{from, to, millis})
 			}
 		}
@@ -40,7 +41,9 @@ func (c *Cluster) partitions() (all []partition) {
 
 // partitionedFrom reports whether node n is up but unreachable from the node that produced the status.
 func (c *Cluster) partitionedFrom(n topology.MemberNumber) bool {
-	return slices.ContainsFunc(c.partitions(), func(w partition) bool { return w.from.Number == c.Status.Self && w.to.Number == n })
+	return slices.ContainsFunc(c.partitions(), func(w partition) bool {
+		return w.from.Number == c.Status.Self && w.to.Number == n
+	})
 }
 
 // checkPartitions reports nodes that are up but cannot reach each other.
@@ -53,9 +56,11 @@ func checkPartitions(c *Cluster) *Finding {
 	for i, w := range all {
 		switch back := slices.IndexFunc(all, func(o partition) bool { return o.from == w.to && o.to == w.from }); {
 		case back < 0:
-			pairs = append(pairs, fmt.Sprintf("%s has been unable to reach %s for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
+			pairs = append(pairs, fmt.Sprintf("%s has been unable to reach %s for %s",
+				DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
 		case back > i:
-			pairs = append(pairs, fmt.Sprintf("%s and %s have been unable to reach each other for %s", DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
+			pairs = append(pairs, fmt.Sprintf("%s and %s have been unable to reach each other for %s",
+				DisplayName(w.from), DisplayName(w.to), FormatSeconds(w.millis/1000)))
 		}
 	}
 	summary := pairs[0] + ", although both are up."
@@ -64,6 +69,9 @@ func checkPartitions(c *Cluster) *Finding {
 	}
 	return &Finding{
 		Name: "network_partition", Level: Critical, Summary: summary,
-		Detail: "Clients of one node get CLUSTERDOWN for keys on the other, and all clients get it for keys in a transaction that was in progress between them. Their replicas of each other are rebuilt on other nodes, and there is no failover. Check the routes and firewalls. The cluster recovers automatically once the network does.",
+		Detail: "Clients of one node get CLUSTERDOWN for keys on the other, and all clients get it for keys in a " +
+			"transaction that was in progress between them. Their replicas of each other are rebuilt on other nodes, " +
+			"and there is no failover. Check the routes and firewalls. The cluster recovers automatically once the " +
+			"network does.",
 	}
 }

@@ -18,25 +18,37 @@ func TestPartitions(t *testing.T) {
 		change      func(*session.ClusterStatus)
 		first, says string
 	}{
-		"both report it":                    {ways{1: {2: 9000}, 2: {1: 8000}}, nothing, "network_partition", "a and b have been unable to reach each other for 9 s, although both are up."},
-		"one reports it":                    {ways{3: {1: 200_000}}, nothing, "network_partition", "c has been unable to reach a for 3 min"},
-		"two partitions":                    {ways{1: {2: 9000, 3: 6000}}, nothing, "network_partition", "a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
-		"unreachable from the queried node": {ways{1: {2: 9000}}, failSecondNode, "network_partition", "a has been unable to reach b"},
-		"replica missing":                   {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, "network_partition", "cannot sync a replica"},
-		"too brief":                         {ways{1: {2: 1000}}, nothing, "healthy", ""},
-		"node may have failed":              {ways{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
-		"node is down":                      {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].State = topology.Down.String() }, "shards_unavailable", ""},
+		"both report it": {ways{1: {2: 9000}, 2: {1: 8000}}, nothing, "network_partition",
+			"a and b have been unable to reach each other for 9 s, although both are up."},
+		"one reports it": {ways{3: {1: 200_000}}, nothing, "network_partition",
+			"c has been unable to reach a for 3 min"},
+		"two partitions": {ways{1: {2: 9000, 3: 6000}}, nothing, "network_partition",
+			"a has been unable to reach b for 9 s; a has been unable to reach c for 6 s."},
+		"unreachable from the queried node": {ways{1: {2: 9000}}, failSecondNode, "network_partition",
+			"a has been unable to reach b"},
+		"replica missing": {ways{1: {2: 9000}}, func(st *session.ClusterStatus) {
+			st.Nodes[0].InSync = nil
+		}, "network_partition", "cannot sync a replica"},
+		"too brief":            {ways{1: {2: 1000}}, nothing, "healthy", ""},
+		"node may have failed": {ways{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},
+		"node is down": {ways{1: {2: 9000}}, func(st *session.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State = topology.Down.String()
+		}, "shards_unavailable", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &Cluster{Status: threeNodes(2), Now: 100_000}
 			cluster.Status.Self = 1
 			c.change(cluster.Status)
 			for n := 1; n <= 3; n++ {
-				cluster.Nodes = append(cluster.Nodes, stats.Node{Number: n, Vitals: stats.Vitals{Connectivity: stats.Connectivity{Unreachable: c.lost[n]}}})
+				cluster.Nodes = append(cluster.Nodes, stats.Node{
+					Number: n, Vitals: stats.Vitals{Connectivity: stats.Connectivity{Unreachable: c.lost[n]}},
+				})
 			}
 			all := Evaluate(cluster)
 			text := fmt.Sprint(all)
-			if all[0].Name != c.first || !strings.Contains(text, c.says) || strings.Contains(text, "network_partition") != (c.first == "network_partition") {
+			if all[0].Name != c.first || !strings.Contains(text, c.says) ||
+				strings.Contains(text, "network_partition") != (c.first == "network_partition") {
 				t.Error(text)
 			}
 		})

@@ -33,7 +33,8 @@ func SentinelEvents(before, d *topology.Topology) (all []Message) {
 		for _, t := range d.Failovers {
 			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Failovers, t) {
 				publish(was, "+failover-end")
-				all = append(all, Message{"+switch-master", fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
+				all = append(all, Message{"+switch-master",
+					fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
 			}
 		}
 		if restarted(was, m) {

@@ -6,7 +6,8 @@ func checkStalledNodes(c *Cluster) (found *Finding) {
 		if n := &c.Status.Nodes[i]; n.Stall != "" {
 			found = found.merge(&Finding{
 				Name: "node_stalled", Level: Critical, Summary: DisplayName(n) + " is stalled: " + n.Stall + ".",
-				Detail: "Commands that need it are blocked. After stall-timeout seconds the node gives up its lease and its replicas take over, unless it is the only voter. Restart it if it does not recover.",
+				Detail: "Commands that need it are blocked. After stall-timeout seconds the node gives up its lease " +
+					"and its replicas take over, unless it is the only voter. Restart it if it does not recover.",
 			})
 		}
 	}

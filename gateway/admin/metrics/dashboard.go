@@ -13,11 +13,13 @@ type panel struct{ title, unit, legend, query string }
 // overview lists the charts at the top of the dashboard. Below them is one chart for each metric in redisMetrics and
 // troupeMetrics.
 var overview = []panel{
-	{"Alerts", "none", "{{name}}", `max by (name) (troupe_alert{}) or on () label_replace(vector(0), "name", "none", "", "")`},
+	{"Alerts", "none", "{{name}}",
+		`max by (name) (troupe_alert{}) or on () label_replace(vector(0), "name", "none", "", "")`},
 	{"Nodes", "none", "{{state}}", `max by (state) (troupe_nodes{})`},
 	{"In-sync replicas, including the primary", "none", "minimum", `min(troupe_replicas_in_sync{})`},
 	{"Commands", "ops", "{{cmd}}", `topk(10, sum by (cmd) (rate(redis_commands_total{}[])))`},
-	{"Latency (p99)", "s", "{{instance}}", `histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
+	{"Latency (p99)", "s", "{{instance}}",
+		`histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
 	{"Memory in use", "percentunit", "{{instance}}", `redis_memory_used_bytes{} / redis_memory_max_bytes{}`},
 	{"Busiest shards", "ops", "shard {{shard}}", `topk(10, sum by (shard) (rate(troupe_shard_commands_total{}[])))`},
 	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
@@ -45,10 +47,12 @@ var dataSource = object{"type": "prometheus", "uid": "${source}"}
 
 // render returns the panel in Grafana's format, at a position in the grid.
 func (p *panel) render(position int) object {
-	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]", "[$__rate_interval]").Replace(p.query)
+	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]",
+		"[$__rate_interval]").Replace(p.query)
 	return object{
 		"id": position + 1, "type": "timeseries", "title": p.title, "datasource": dataSource,
-		"gridPos":     object{"x": position % panelsPerRow * panelWidth, "y": position / panelsPerRow * panelHeight, "w": panelWidth, "h": panelHeight},
+		"gridPos": object{"x": position % panelsPerRow * panelWidth, "y": position / panelsPerRow * panelHeight,
+			"w": panelWidth, "h": panelHeight},
 		"fieldConfig": object{"defaults": object{"unit": p.unit}},
 		"targets":     []object{{"refId": "A", "expr": query, "legendFormat": p.legend}},
 	}
@@ -72,18 +76,23 @@ func Dashboard(w io.Writer) error {
 	fold("redis_", redisMetrics)
 	panels = append(panels, object{
 		"id": len(overview) + 1, "type": "row", "title": "All INFO metrics", "collapsed": true, "panels": folded,
-		"gridPos": object{"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1},
+		"gridPos": object{
+			"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1,
+		},
 	})
 	variable := func(label, among string, many bool) object {
-		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": many, "includeAll": many,
-			"query": fmt.Sprintf("label_values(troupe_build_info%s, %s)", among, label)}
+		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": many,
+			"includeAll": many,
+			"query":      fmt.Sprintf("label_values(troupe_build_info%s, %s)", among, label)}
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(object{
-		"title": "Troupe", "uid": "troupe", "schemaVersion": 39, "refresh": "30s", "time": object{"from": "now-1h", "to": "now"}, "panels": panels,
+		"title": "Troupe", "uid": "troupe", "schemaVersion": 39, "refresh": "30s",
+		"time": object{"from": "now-1h", "to": "now"}, "panels": panels,
 		"templating": object{"list": []object{
-			{"name": "source", "type": "datasource", "query": "prometheus"}, variable("job", "", false), variable("instance", `{job="$job"}`, true),
+			{"name": "source", "type": "datasource", "query": "prometheus"}, variable("job", "", false),
+			variable("instance", `{job="$job"}`, true),
 		}},
 	})
 }

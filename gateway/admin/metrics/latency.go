@@ -17,8 +17,10 @@ func (c *collector) collectLatencies(s sink) {
 		}
 	}
 	s.out <- prometheus.MustNewConstHistogram(
-		prometheus.NewDesc("troupe_request_seconds", "Command latency in seconds, from the start of execution to the reply", nil, nil), count, sum, buckets)
-	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "Latency of each command in microseconds", []string{"cmd"}, nil)
+		prometheus.NewDesc("troupe_request_seconds",
+			"Command latency in seconds, from the start of execution to the reply", nil, nil), count, sum, buckets)
+	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "Latency of each command in microseconds",
+		[]string{"cmd"}, nil)
 	for _, call := range c.srv.Metrics.List() {
 		count, buckets = 0, map[float64]uint64{}
 		for i, n := range call.Latency {
@@ -28,6 +30,7 @@ func (c *collector) collectLatencies(s sink) {
 				buckets[float64(upper/1000)] = count
 			}
 		}
-		s.out <- prometheus.MustNewConstHistogram(byCommand, count, float64(call.Nanos)/1000, buckets, call.Info.FullName)
+		s.out <- prometheus.MustNewConstHistogram(byCommand, count, float64(call.Nanos)/1000, buckets,
+			call.Info.FullName)
 	}
 }

@@ -75,10 +75,12 @@ func (c *collector) collect(s sink) {
 	c.collectCluster(s)
 	c.collectShards(s)
 	for _, f := range c.alerts() {
-		s.emit(gauge, "troupe_alert", "1 for each alert that this node is currently raising", 1, "name", f.Name, "severity", severities[f.Level])
+		s.emit(gauge, "troupe_alert", "1 for each alert that this node is currently raising", 1, "name", f.Name,
+			"severity", severities[f.Level])
 	}
 	s.emit(gauge, "redis_up", "1 if the node is responding", 1)
-	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "Duration of this scrape in seconds", time.Since(began).Seconds())
+	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "Duration of this scrape in seconds",
+		time.Since(began).Seconds())
 }
 
 // parseNumber parses a numeric or status field of INFO. ok is false for any other text.
@@ -97,8 +99,10 @@ func parseNumber(text string) (v float64, ok bool) {
 func (c *collector) collectDerived(s sink, fields map[string]string) {
 	srv := c.srv
 	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(srv.Started.Unix()))
-	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or else the machine's memory", float64(info.MemoryLimit(srv)))
-	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine", numberOrZero(fields["total_system_memory"]))
+	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or "+
+		"else the machine's memory", float64(info.MemoryLimit(srv)))
+	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine",
+		numberOrZero(fields["total_system_memory"]))
 	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(fields["maxclients"]))
 	s.emit(gauge, "redis_config_maxmemory", "The maxmemory setting", numberOrZero(fields["maxmemory"]))
 	s.emit(gauge, "redis_slowlog_length", "Number of SLOWLOG entries", float64(srv.Metrics.SlowLog.Len()))
@@ -108,10 +112,13 @@ func (c *collector) collectDerived(s sink, fields map[string]string) {
 	}
 	s.emit(gauge, "redis_slowlog_last_id", "ID of the latest SLOWLOG entry", float64(last))
 	s.emit(gauge, "redis_instance_info", "Information about the node, as labels", 1,
-		"role", fields["role"], "redis_version", fields["redis_version"], "redis_build_id", fields["redis_build_id"], "redis_mode", fields["redis_mode"],
-		"os", fields["os"], "maxmemory_policy", fields["maxmemory_policy"], "tcp_port", strconv.Itoa(srv.Ports.Plain.Number), "run_id", fields["run_id"],
+		"role", fields["role"], "redis_version", fields["redis_version"], "redis_build_id", fields["redis_build_id"],
+		"redis_mode", fields["redis_mode"],
+		"os", fields["os"], "maxmemory_policy", fields["maxmemory_policy"], "tcp_port",
+		strconv.Itoa(srv.Ports.Plain.Number), "run_id", fields["run_id"],
 		"process_id", fields["process_id"], "master_replid", fields["master_replid"])
-	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version", runtime.Version())
+	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version",
+		runtime.Version())
 }
 
 func numberOrZero(text string) float64 {
@@ -132,9 +139,12 @@ func collectLabelled(s sink, name, value string) {
 	}
 	if cmd, ok := strings.CutPrefix(name, "cmdstat_"); ok {
 		s.emit(counter, "redis_commands_total", "Number of calls of each command", values["calls"], "cmd", cmd)
-		s.emit(counter, "redis_commands_duration_seconds_total", "Total time spent in each command", values["usec"]/1e6, "cmd", cmd)
-		s.emit(counter, "redis_commands_rejected_calls_total", "Calls rejected before execution", values["rejected_calls"], "cmd", cmd)
-		s.emit(counter, "redis_commands_failed_calls_total", "Calls that returned an error", values["failed_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_duration_seconds_total", "Total time spent in each command", values["usec"]/1e6,
+			"cmd", cmd)
+		s.emit(counter, "redis_commands_rejected_calls_total", "Calls rejected before execution",
+			values["rejected_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_failed_calls_total", "Calls that returned an error", values["failed_calls"],
+			"cmd", cmd)
 		return
 	}
 	if err, ok := strings.CutPrefix(name, "errorstat_"); ok && errorCodePattern.MatchString(err) {
@@ -144,7 +154,8 @@ func collectLabelled(s sink, name, value string) {
 	if _, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && strings.HasPrefix(name, "db") {
 		s.emit(gauge, "redis_db_keys", "Keys", values["keys"], "db", name)
 		s.emit(gauge, "redis_db_keys_expiring", "Keys with a TTL", values["expires"], "db", name)
-		s.emit(gauge, "redis_db_avg_ttl_seconds", "Average remaining TTL of the keys that have one", values["avg_ttl"]/1000, "db", name)
+		s.emit(gauge, "redis_db_avg_ttl_seconds", "Average remaining TTL of the keys that have one",
+			values["avg_ttl"]/1000, "db", name)
 	}
 }
 
@@ -187,8 +198,10 @@ func (c *collector) collectCluster(s sink) {
 	}
 	s.emit(gauge, "troupe_catalog_leader", "1 if this node is the catalog leader", leads)
 	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(d.Epoch))
-	s.emit(gauge, "troupe_unacknowledged_data_losses", "Data losses that no operator has acknowledged", float64(len(d.Losses)))
-	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen", float64(c.failovers.observe(d)))
+	s.emit(gauge, "troupe_unacknowledged_data_losses", "Data losses that no operator has acknowledged",
+		float64(len(d.Losses)))
+	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen",
+		float64(c.failovers.observe(d)))
 }
 
 // collectShards exports the metrics of the shards that this node serves.
@@ -200,9 +213,12 @@ func (c *collector) collectShards(s sink) {
 				moving++
 			}
 			shard := strconv.Itoa(i)
-			s.emit(gauge, "troupe_shard_keys", "Number of keys in the shard", float64(h.Stats().Keys.Load()), "shard", shard)
-			s.emit(gauge, "troupe_shard_memory_bytes", "Memory used by the shard", float64(h.Stats().Resident.Load()), "shard", shard)
-			s.emit(counter, "troupe_shard_commands_total", "Commands executed by the shard", float64(h.Stats().CommandCount.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_keys", "Number of keys in the shard", float64(h.Stats().Keys.Load()), "shard",
+				shard)
+			s.emit(gauge, "troupe_shard_memory_bytes", "Memory used by the shard", float64(h.Stats().Resident.Load()),
+				"shard", shard)
+			s.emit(counter, "troupe_shard_commands_total", "Commands executed by the shard",
+				float64(h.Stats().CommandCount.Load()), "shard", shard)
 		}
 	}
 	s.emit(gauge, "troupe_moves_running", "Shards currently moving from this node to another", moving)

@@ -14,20 +14,24 @@ var severities = map[health.Level]string{health.Warn: "warning", health.Critical
 // forwards all its alerts. The others cover the cases in which it cannot.
 var rules = []struct{ name, query, lasting, severity, summary, cure string }{
 	{"TroupeAlert", `max by (job, name, severity) (troupe_alert) == 1`, "0s", "{{ $labels.severity }}",
-		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or open the console of any node to see the impact and the suggested action."},
+		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or " +
+			"open the console of any node to see the impact and the suggested action."},
 	{"TroupeNodeDown", `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`, "1m", "warning",
-		"Prometheus cannot scrape {{ $labels.instance }}.", "Restart the node. Run `troupe cluster status --host HOST --port PORT` against another node to see whether its keys are available."},
+		"Prometheus cannot scrape {{ $labels.instance }}.", "Restart the node. Run `troupe cluster status --host " +
+			"HOST --port PORT` against another node to see whether its keys are available."},
 	{"TroupeClusterDown", `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`, "1m", "critical",
 		"Prometheus cannot scrape any node of {{ $labels.job }}.", "Restart the nodes, in any order."},
 	{"TroupeKeysUnavailable", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
-		"{{ $labels.instance }} cannot serve some keys.", "Restart the nodes that `troupe cluster status --host HOST --port PORT` reports as down."},
+		"{{ $labels.instance }} cannot serve some keys.",
+		"Restart the nodes that `troupe cluster status --host HOST --port PORT` reports as down."},
 }
 
 // Rules writes a Prometheus rule file as YAML.
 func Rules(w io.Writer) error {
 	text := "groups:\n- name: troupe\n  rules:\n"
 	for _, r := range rules {
-		text += fmt.Sprintf("  - alert: %s\n    expr: %q\n    for: %s\n    labels:\n      severity: %q\n    annotations:\n      summary: %q\n      description: %q\n",
+		text += fmt.Sprintf("  - alert: %s\n    expr: %q\n    for: %s\n    labels:\n      severity: %q\n"+
+			"    annotations:\n      summary: %q\n      description: %q\n",
 			r.name, r.query, r.lasting, r.severity, r.summary, r.cure)
 	}
 	_, err := io.WriteString(w, text)

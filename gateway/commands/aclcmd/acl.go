@@ -71,9 +71,12 @@ func aclCat(s *session.Session, r *session.LocalCall) {
 		r.Out.Array(len(command.CategoryNames()))
 		handler.WriteStrings(r.Out, command.CategoryNames()...)
 	case command.ParseCategory(name) == 0:
-		r.Out.Error(reply.Error("ERR Unknown category '" + handler.OneLine(name[:min(len(name), handler.MaxEchoedArgBytes)]) + "'"))
+		r.Out.Error(reply.Error("ERR Unknown category '" +
+			handler.OneLine(name[:min(len(name), handler.MaxEchoedArgBytes)]) + "'"))
 	default:
-		writeEach(r.Out, acl.InCategory(s.Server.Table, command.ParseCategory(name)), func(i *command.Info) string { return i.FullName })
+		writeEach(r.Out, acl.InCategory(s.Server.Table, command.ParseCategory(name)), func(i *command.Info) string {
+			return i.FullName
+		})
 	}
 }
 
@@ -81,7 +84,8 @@ const (
 	defaultPasswordBits = 256
 	maxPasswordBits     = 4096
 
-	errPasswordBits reply.Error = "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096"
+	errPasswordBits reply.Error = "ERR ACL GENPASS argument must be the number of bits for the output password, a " +
+		"positive number up to 4096"
 )
 
 func aclGenpass(_ *session.Session, r *session.LocalCall) {

@@ -16,7 +16,8 @@ func TestACLFileRefusesLongUserName(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := servertest.Dial(t, servertest.Start(t, func(cfg *server.Config) { cfg.Settings = map[string]string{"aclfile": file} }))
+	c := servertest.Dial(t,
+		servertest.Start(t, func(cfg *server.Config) { cfg.Settings = map[string]string{"aclfile": file} }))
 	if err := os.WriteFile(file, []byte("user "+strings.Repeat("x", 1025)+" on\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -21,8 +21,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-const errNoACLFile reply.Error = "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER " +
-	"command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration."
+const errNoACLFile reply.Error = "ERR This Redis instance is not configured to use an ACL file. You may want to " +
+	"specify users via the ACL SETUSER " +
+	"command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store " +
+	"users in the Redis configuration."
 
 func aclSetuser(s *session.Session, r *session.LocalCall) {
 	args := handler.ToStrings(r.Args[2:])
@@ -48,7 +50,8 @@ func aclLoad(s *session.Session, r *session.LocalCall) {
 			return fmt.Errorf("%s '%s': %w", "Error loading ACLs, opening file", name, errors.Unwrap(err))
 		}
 		if err := d.Load(name, string(text)); err != nil {
-			return fmt.Errorf("%w WARNING: ACL errors detected, no change to the previously active ACL rules was performed", err)
+			return fmt.Errorf("%w WARNING: ACL errors detected, no change to the previously active ACL rules was "+
+				"performed", err)
 		}
 		LogSkippedRules(d)
 		return nil
@@ -65,7 +68,9 @@ func LogSkippedRules(d *acl.Draft) {
 
 // runUserChange applies edit to the ACL users and replies once every node enforces the result. A node that does not
 // respond has lost its lease by the time the wait ends, and cannot renew the lease until it has applied the change.
-func runUserChange(s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer)) {
+func runUserChange(
+	s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer),
+) {
 	if reason := s.Server.Loading(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)
 		return
@@ -120,7 +125,8 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 		}
 		after := d.Store(rand.Text())
 		if len(after.Text) > catalog.MaxUsersBytes {
-			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten their rules", catalog.MaxUsersBytes>>10)
+			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten "+
+				"their rules", catalog.MaxUsersBytes>>10)
 		}
 		unchanged := after.SameUsers(before.Stored)
 		if unchanged { // The swap then only verifies that this node's users are current, which needs no log entry.
@@ -130,7 +136,8 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 		if err != nil || swapped && unchanged {
 			return err
 		}
-		for current := currentUsers(srv); current == before || swapped && current.Epoch == before.Epoch; current = currentUsers(srv) {
+		for current := currentUsers(srv); current == before ||
+			swapped && current.Epoch == before.Epoch; current = currentUsers(srv) {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -197,5 +204,6 @@ func saveUsers(srv *session.Server) reply.Error {
 		return ""
 	}
 	node := cmp.Or(srv.Env.Topology.Load().LocalMember(), &topology.Member{}).Name
-	return handler.ClientError(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
+	return handler.ClientError(srv,
+		fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }

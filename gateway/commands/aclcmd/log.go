@@ -63,7 +63,8 @@ func mergeDenials(srv *session.Server, a session.PeerReplies) []auth.LogEntry {
 		var v []reply.Value
 		reply.Elements(a[i].Reply, func(next reply.Value) { v = append(v, next) })
 		for ; len(v) >= denialFields; v = v[denialFields:] {
-			denial := auth.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk), User: string(v[5].Bulk)}
+			denial := auth.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk),
+				User: string(v[5].Bulk)}
 			list = append(list, auth.LogEntry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
 		}
 	}
@@ -79,7 +80,8 @@ func writeDenials(w *reply.Writer, list []auth.LogEntry) {
 		w.Map(7)
 		w.BulkString("count")
 		w.Int(e.Count)
-		handler.WriteStrings(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User, "age-seconds")
+		handler.WriteStrings(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User,
+			"age-seconds")
 		w.Double(float64(max(now-e.At, 0)) / 1000)
 		handler.WriteStrings(w, "client-info", e.Client)
 	}

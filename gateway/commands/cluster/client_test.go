@@ -17,7 +17,8 @@ func TestClusterClient(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: servertest.Timeout,
+				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1,
+				ReadTimeout: servertest.Timeout,
 			})
 			t.Cleanup(func() { c.Close() })
 			useClusterClient(t, c)
@@ -53,7 +54,10 @@ func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 		}
 	}
 	masters := 0
-	if err := c.ForEachMaster(ctx, func(ctx context.Context, m *redis.Client) error { masters++; return m.Ping(ctx).Err() }); err != nil || masters != 1 {
+	if err := c.ForEachMaster(ctx, func(ctx context.Context, m *redis.Client) error {
+		masters++
+		return m.Ping(ctx).Err()
+	}); err != nil || masters != 1 {
 		t.Errorf("%d masters, %v", masters, err)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != keys {
@@ -75,7 +79,8 @@ func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if keySlot, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(keySlot) != 1 || keySlot[0] != name(7) {
+	if keySlot, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(keySlot) != 1 ||
+		keySlot[0] != name(7) {
 		t.Errorf("CLUSTER GETKEYSINSLOT %d: %v %v", slot, keySlot, err)
 	}
 }

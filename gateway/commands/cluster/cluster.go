@@ -140,7 +140,8 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	r.Out.Array(len(inSync))
 	for _, c := range inSync {
 		_, lastSeen := v.linkState(c)
-		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, advertisedIP(s, c), advertisedPort(s, c), c.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, advertisedIP(s, c),
+			advertisedPort(s, c), c.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
 	}
 }
 

@@ -96,7 +96,8 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 	d.Members = nil
 	for i := 1; i <= 3; i++ {
 		d.Members = append(d.Members, topology.Member{
-			Number: topology.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z", Host: fmt.Sprint("10.0.0.", i),
+			Number: topology.MemberNumber(i), ID: id(i), Name: fmt.Sprint("node-", i), Zone: "z",
+			Host:       fmt.Sprint("10.0.0.", i),
 			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
 		})
 	}
@@ -118,12 +119,16 @@ func clustered(t *testing.T) (*server.Node, *fakeCluster) {
 }
 
 const (
-	nodesOfThree = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected 0-8191\n" +
+	nodesOfThree = "1111111111111111111111111111111111111111 10.0.0.1:7001@7946 myself,master - 0 0 7 connected " +
+		"0-8191\n" +
 		"2222222222222222222222222222222222222222 10.0.0.2:7002@7947 master - 0 22 6 connected 8192-12287\n" +
 		"3333333333333333333333333333333333333333 10.0.0.3:6381@7948 master,fail - 0 0 4 disconnected 12288-16383\n"
-	infoOfThree = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\ncluster_slots_pfail:0\r\n" +
-		"cluster_slots_fail:4096\r\ncluster_known_nodes:3\r\ncluster_size:3\r\ncluster_current_epoch:40\r\ncluster_my_epoch:7\r\n" +
-		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\ntotal_cluster_links_buffer_limit_exceeded:0\r\n"
+	infoOfThree = "cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:12288\r\n" +
+		"cluster_slots_pfail:0\r\n" +
+		"cluster_slots_fail:4096\r\ncluster_known_nodes:3\r\ncluster_size:3\r\ncluster_current_epoch:40\r\n" +
+		"cluster_my_epoch:7\r\n" +
+		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n" +
+		"total_cluster_links_buffer_limit_exceeded:0\r\n"
 )
 
 func TestClusterOfThree(t *testing.T) {
@@ -139,9 +144,11 @@ func TestClusterOfThree(t *testing.T) {
 			`[:8192 :12287 ["10.0.0.2" :7002 "`+id(2)+`" []]] `+
 			`[:12288 :16383 ["10.0.0.3" :6381 "`+id(3)+`" []]]]`)
 		c.Expect("CLUSTER SHARDS", "["+
-			shard(1, 7001, ":0 :8191", "online")+" "+shard(2, 7002, ":8192 :12287", "online")+" "+shard(3, 6381, ":12288 :16383", "fail")+"]")
+			shard(1, 7001, ":0 :8191", "online")+" "+shard(2, 7002, ":8192 :12287", "online")+" "+
+			shard(3, 6381, ":12288 :16383", "fail")+"]")
 		link := func(direction string, since int, events string, allocated, used int) string {
-			return fmt.Sprintf(`["direction" %q "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d "send-buffer-used" :%d]`,
+			return fmt.Sprintf(`["direction" %q "node" %q "create-time" :%d "events" %q "send-buffer-allocated" :%d `+
+				`"send-buffer-used" :%d]`,
 				direction, id(2), since, events, allocated, used)
 		}
 		c.Expect("CLUSTER LINKS", "["+link("to", 11, "rw", 64, 5)+" "+link("from", 12, "r", 0, 0)+"]")
@@ -177,8 +184,10 @@ func TestReplicaCounts(t *testing.T) {
 	c, slots := servertest.Dial(t, g), servertest.DialAt(t, g.ClusterModeAddr())
 	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
 	slots.Expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
-	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,lag=0\\r\\n.*troupe_replicas_in_sync:1`)
-	slots.Expect("CLUSTER REPLICAS "+id(1), `["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
+	c.Match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,`+
+		`lag=0\\r\\n.*troupe_replicas_in_sync:1`)
+	slots.Expect("CLUSTER REPLICAS "+id(1),
+		`["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
 	slots.Expect("WAIT 1 0", ":1")
 	c.Expect("WAIT 0 0", ":0")
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica
@@ -221,7 +230,8 @@ func TestClusterForget(t *testing.T) {
 	c.Expect("CLUSTER FORGET x", "-ERR Unknown node x")
 	c.Expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
 	c.Match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be removed only when it is down")
-	c.Match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
+	c.Match("CLUSTER FORGET "+id(3),
+		"^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
 	c.Expect("CLUSTER FORGET "+id(3), "+OK")
 	c.Expect("MULTI", "+OK")
@@ -244,7 +254,8 @@ func TestTroupe(t *testing.T) {
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
 		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot be drained", ""},
-		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES", ""},
+		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES",
+			""},
 		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
 		{"TROUPE REMOVE node-3 yes", `\+OK`, "forget 3"},
 		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be removed only when it is down", ""},
@@ -289,13 +300,15 @@ func statusOf(t *testing.T, c *servertest.Client) (st session.ClusterStatus) {
 func TestTroupeStatus(t *testing.T) {
 	g, _ := clustered(t)
 	st := statusOf(t, servertest.Dial(t, g))
-	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 || len(st.Moves) != 1 {
+	if st.Epoch != 40 || st.Leader != 2 || len(st.Voters) != 3 || len(st.Nodes) != 3 || len(st.Shards) != 4 ||
+		len(st.Moves) != 1 {
 		t.Errorf("%+v", st)
 	}
 	if n := st.Node(1); n == nil || n.Shards != 2 || n.State != "up" || n.Keys != session.Unknown {
 		t.Errorf("node 1: %+v", n)
 	}
-	if s := st.Shards[3]; s.Up || s.Primary != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 || s.LastSlot != 16383 {
+	if s := st.Shards[3]; s.Up || s.Primary != 3 || s.LostAt != 900 || s.LostKeys != 70 || s.FirstSlot != 12288 ||
+		s.LastSlot != 16383 {
 		t.Errorf("shard 3: %+v", s)
 	}
 	if m := st.Moves[0]; m.Shard != 2 || m.From != 2 || m.To != 1 || m.ID != 8 || m.KeysLeft != session.Unknown {
@@ -309,7 +322,8 @@ func TestClusterOfOne(t *testing.T) {
 	c := servertest.DialAt(t, g.ClusterModeAddr())
 	run, port := g.Server.RunID, g.ClusterModeAddr().Port
 	c.Expect("CLUSTER MYID", strconv.Quote(run))
-	c.Expect("CLUSTER NODES", strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", run, port)))
+	c.Expect("CLUSTER NODES",
+		strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", run, port)))
 	c.Expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, run))
 	c.Match("CLUSTER INFO", `^"cluster_state:ok\\r\\ncluster_slots_assigned:16384\\r\\ncluster_slots_ok:16384\\r\\n`)
 	c.Expect("CLUSTER LINKS", "[]")
@@ -322,7 +336,8 @@ func TestClusterOfOne(t *testing.T) {
 	c.Do("SELECT 3")
 	c.Do("SET b 1")
 	st := statusOf(t, c)
-	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port || n.Keys != 2 || n.Shards != 4 {
+	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port ||
+		n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("%+v", st.Nodes)
 	}
 	if at := g.Coordinator.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
@@ -360,7 +375,8 @@ func TestUnsupportedClusterSubcommands(t *testing.T) {
 	g := servertest.Start(t)
 	c := servertest.DialAt(t, g.ClusterModeAddr())
 	for _, line := range []string{
-		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS", "MEET h 1",
+		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS",
+		"MEET h 1",
 		"REPLICATE x", "RESET", "SET-CONFIG-EPOCH 1", "SETSLOT 1 STABLE",
 	} {
 		c.Match("CLUSTER "+line, "^-ERR .*`troupe ")

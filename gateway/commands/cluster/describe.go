@@ -46,7 +46,8 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 		"cluster_stats_messages_sent:0\r\n"+
 		"cluster_stats_messages_received:0\r\n"+
 		"total_cluster_links_buffer_limit_exceeded:0\r\n",
-		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch, v.epoch(v.topo.Self)))
+		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch,
+		v.epoch(v.topo.Self)))
 }
 
 // unreachable reports whether this node suspects another member of having failed, regardless of the member's state in
@@ -78,7 +79,8 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 		} else if unreachable(s.Server, m) {
 			flags += ",fail?"
 		}
-		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, advertisedIP(s, m), advertisedPort(s, m), m.GossipPort); m.Announced.Hostname != "" {
+		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, advertisedIP(s, m), advertisedPort(s, m),
+			m.GossipPort); m.Announced.Hostname != "" {
 			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
 		}
 		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, lastSeen, v.epoch(m.Number), link)
@@ -157,7 +159,9 @@ func writeShardNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 
 func clusterLinks(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
-	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.PeerLink) bool { return !l.Up || v.member(l.Peer) == nil })
+	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.PeerLink) bool {
+		return !l.Up || v.member(l.Peer) == nil
+	})
 	r.Out.Array(len(links))
 	for _, l := range links {
 		direction, events := "to", "r"

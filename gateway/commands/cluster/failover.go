@@ -34,6 +34,7 @@ func failover(s *session.Session, r *session.LocalCall) {
 		r.Out.Error("ERR No failover in progress.")
 		return
 	}
-	r.Out.Error(s.Server.Suggest(errNoFailover) + ". To switch to a downstream Redis server, run CLIENT PAUSE 60000 WRITE here, " +
+	r.Out.Error(s.Server.Suggest(errNoFailover) +
+		". To switch to a downstream Redis server, run CLIENT PAUSE 60000 WRITE here, " +
 		"then REPLICAOF NO ONE on that server once it has caught up")
 }

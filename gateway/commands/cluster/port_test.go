@@ -69,7 +69,8 @@ func TestClusterModePortInUse(t *testing.T) {
 		g.Stop()
 		t.Fatal("the node started although its cluster-mode port is in use")
 	}
-	if want := fmt.Sprintf("--cluster-mode-port %d: port is already in use", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("--cluster-mode-port %d: port is already in use",
+		cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
 		t.Errorf("got error %v, want it to contain %s", err, want)
 	}
 }

@@ -35,7 +35,8 @@ var sentinelSpec = command.Spec{
 
 const (
 	errNoQuorum   reply.Error = "NOQUORUM This node has lost quorum; try another node"
-	errNoSentinel reply.Error = "ERR nodes monitor each other, so there is no Sentinel to configure: see `troupe cluster status`"
+	errNoSentinel reply.Error = "ERR nodes monitor each other, so there is no Sentinel to configure: see `troupe " +
+		"cluster status`"
 )
 
 var sentinelHelpLines = []string{
@@ -81,15 +82,18 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 	case named && arg == "sentinels":
 		v.writeSentinels(s, r.Out)
 	case named && arg == "ckquorum":
-		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", 1+len(s.Server.Peers())))
+		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
+			1+len(s.Server.Peers())))
 	default:
 		r.Out.Error(handler.ErrBadSubcommand("SENTINEL", r.Args[1]))
 	}
 }
 
 func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name string) {
-	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch", fmt.Sprint(v.epoch(v.me.Number)),
-		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum", fmt.Sprint(len(v.topo.Voters)/2+1))
+	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch",
+		fmt.Sprint(v.epoch(v.me.Number)),
+		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum",
+		fmt.Sprint(len(v.topo.Voters)/2+1))
 }
 
 func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
@@ -107,7 +111,8 @@ func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
 // writeInstance describes a member in the format that Sentinel uses for a server. more holds additional pairs of name
 // and value.
 func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, more ...string) {
-	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)), "runid", m.ID, "flags", flags}, more...)
+	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)),
+		"runid", m.ID, "flags", flags}, more...)
 	w.Map(len(fields) / 2)
 	handler.WriteStrings(w, fields...)
 }

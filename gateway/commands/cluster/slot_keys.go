@@ -20,10 +20,12 @@ const (
 // the same names.
 var (
 	countKeysSpec = command.Spec{
-		Name: countKeysName, Number: 267, Group: command.GroupCluster, Arity: 2, Flags: command.Internal, Route: command.RouteBroadcast,
+		Name: countKeysName, Number: 267, Group: command.GroupCluster, Arity: 2, Flags: command.Internal,
+		Route: command.RouteBroadcast,
 	}
 	getKeysSpec = command.Spec{
-		Name: getKeysName, Number: 280, Group: command.GroupCluster, Arity: 3, Flags: command.Internal, Route: command.RouteBroadcast,
+		Name: getKeysName, Number: 280, Group: command.GroupCluster, Arity: 3, Flags: command.Internal,
+		Route: command.RouteBroadcast,
 	}
 )
 

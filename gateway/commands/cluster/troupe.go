@@ -52,8 +52,10 @@ var troupeHelpLines = []string{
 func troupeHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, troupeHelpLines) }
 
 const (
-	errIsolated      reply.Error = "ERR this node is isolated, so there is no other node to move shards to. Restart it without --isolated to let other nodes join"
-	errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a transaction or script"
+	errIsolated reply.Error = "ERR this node is isolated, so there is no other node to move shards to. Restart " +
+		"it without --isolated to let other nodes join"
+	errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a " +
+		"transaction or script"
 )
 
 // replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply concerns the

@@ -19,7 +19,8 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 	switch {
 	case m == nil:
 	case m.State == topology.Down:
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, "+
+			"or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
 	default:
 		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
@@ -41,7 +42,8 @@ func troupeRemove(s *session.Session, r *session.LocalCall) {
 // if it would lose keys.
 func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, confirmed bool) {
 	if m.State != topology.Down {
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is "+
+			"down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
 		return
 	}
 	runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
@@ -59,13 +61,16 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 // errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
 func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
 	if n.StaleAt != 0 {
-		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
+		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
+			"loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
 	}
 	has := "had"
 	if n.OnDisk {
 		has = "has persisted"
 	}
-	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, has, formatKeyCount(n.Keys), n.Shards))
+	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is "+
+		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, has, formatKeyCount(n.Keys),
+		n.Shards))
 }
 
 // troupeRecover implements TROUPE RECOVER. It discards the data of the missing nodes only if the client confirms with
@@ -86,7 +91,9 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 			if st, err := c.Status(ctx); err != nil {
 				return nil, err
 			} else if m := st.Missing; m != nil && m.Shards > 0 {
-				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm", strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
+				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost "+
+					"by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm",
+					strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
 			}
 		}
 		return (*reply.Writer).OK, c.Recover(ctx)

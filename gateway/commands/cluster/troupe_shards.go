@@ -31,7 +31,9 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	case primary == nil || primary.State == topology.Down:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d cannot be moved because its node is down", shard)))
 	default:
-		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Move(ctx, int(shard), m.Number) })
+		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
+			return c.Move(ctx, int(shard), m.Number)
+		})
 	}
 }
 

@@ -9,11 +9,16 @@ import (
 // These errors reject the manual Redis Cluster operations that Troupe does not need. Each tells the operator what to do
 // instead.
 const (
-	errSlotsFixed    reply.Error = "ERR slots are permanently assigned to shards, which move between nodes automatically: use `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
-	errEpochs        reply.Error = "ERR epochs are managed by the cluster's catalog and cannot be set: see `troupe cluster status`"
-	errNoFailover    reply.Error = "ERR all nodes are masters, and a node hands off its shards automatically when it is stopped: use `troupe cluster drain NODE` to move them permanently"
-	errNoReplication reply.Error = "ERR a node cannot be made a replica, because shards are spread over all nodes: see `troupe cluster status`"
-	errNoReset       reply.Error = "ERR a running node cannot be reset: run `troupe cluster drain NODE`, stop the node, run `troupe cluster remove NODE`, and restart it with an empty --dir"
+	errSlotsFixed reply.Error = "ERR slots are permanently assigned to shards, which move between nodes " +
+		"automatically: use `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
+	errEpochs reply.Error = "ERR epochs are managed by the cluster's catalog and cannot be set: see `troupe " +
+		"cluster status`"
+	errNoFailover reply.Error = "ERR all nodes are masters, and a node hands off its shards automatically when it " +
+		"is stopped: use `troupe cluster drain NODE` to move them permanently"
+	errNoReplication reply.Error = "ERR a node cannot be made a replica, because shards are spread over all nodes: " +
+		"see `troupe cluster status`"
+	errNoReset reply.Error = "ERR a running node cannot be reset: run `troupe cluster drain NODE`, stop the " +
+		"node, run `troupe cluster remove NODE`, and restart it with an empty --dir"
 )
 
 // clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.

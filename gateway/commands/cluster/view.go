@@ -77,7 +77,8 @@ func (v *clusterView) resolve(arg []byte) *topology.Member {
 		switch {
 		case m.ID == w || m.Name == w && w != "":
 			return m
-		case clientAddress(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w, len(w) >= shortest && strings.HasPrefix(m.ID, w):
+		case clientAddress(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w,
+			len(w) >= shortest && strings.HasPrefix(m.ID, w):
 			found = append(found, m)
 		}
 	}
@@ -154,7 +155,8 @@ func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *topology.Membe
 		if len(known) > shown {
 			known = append(known[:shown], "...")
 		}
-		r.Out.Error(reply.Error("ERR unknown or ambiguous node '" + handler.OneLine(r.Args[i]) + "': the known nodes are " + strings.Join(known, ", ")))
+		r.Out.Error(reply.Error("ERR unknown or ambiguous node '" + handler.OneLine(r.Args[i]) +
+			"': the known nodes are " + strings.Join(known, ", ")))
 	}
 	return m
 }

@@ -70,7 +70,9 @@ func wait(s *session.Session, r *session.LocalCall) {
 		}
 		return int64(d.FaultTolerance() + downstreamAcks())
 	}
-	r.WaitUntil(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
+	r.WaitUntil(s, func() bool {
+		return count() >= wanted
+	}, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		s.Conn.AwaitCommit() // the writes' own replies may have been suppressed by CLIENT REPLY
 		r.Out.Int(count())
 	})
@@ -94,7 +96,9 @@ func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 	case !replicasOK || numReplicas < 0:
 		r.Out.Error(errNumReplicas)
 	default:
-		return recovery.Durability{Primaries: local == 1, Replicas: int(min(numReplicas, topology.MaxReplicationFactor))}, true
+		return recovery.Durability{
+			Primaries: local == 1, Replicas: int(min(numReplicas, topology.MaxReplicationFactor)),
+		}, true
 	}
 	return wanted, false
 }
@@ -110,7 +114,9 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m topology.Member) bool { return m.DiskID == 0 && !m.Witness }) {
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m topology.Member) bool {
+		return m.DiskID == 0 && !m.Witness
+	}) {
 		r.Out.Error(errNoAOF)
 		return
 	}

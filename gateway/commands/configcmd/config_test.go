@@ -21,7 +21,8 @@ func TestConfigGetAndSet(t *testing.T) {
 	c := servertest.Dial(t, g)
 	c.Expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, g.Addr().Port))
 	c.Expect("CONFIG GET timeout TIMEOUT nothing", `["timeout" "0" "TIMEOUT" "0"]`)
-	c.Expect("CONFIG SET timeout 5 maxclients x", "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - argument couldn't be parsed into an integer")
+	c.Expect("CONFIG SET timeout 5 maxclients x", "-ERR CONFIG SET failed (possibly related to argument "+
+		"'maxclients') - argument couldn't be parsed into an integer")
 	c.Expect("CONFIG GET timeout", `["timeout" "0"]`)
 	c.Expect("CONFIG SET timeout 5 maxclients", "-ERR syntax error")
 	c.Expect("CONFIG REWRITE", "-ERR The server is running without a config file")
@@ -40,7 +41,8 @@ func TestMaxMemory(t *testing.T) {
 	c.Expect("SET k w", "+QUEUED")
 	g.Server.Sample(1)
 	other.Expect("CONFIG SET maxmemory 1", "+OK")
-	c.Expect("EXEC", "-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.")
+	c.Expect("EXEC",
+		"-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.")
 	c.Expect("SET k w", "-OOM command not allowed when used memory > 'maxmemory'.")
 	c.Expect("GET k", `"v"`)
 	c.Expect("MULTI", "+OK")

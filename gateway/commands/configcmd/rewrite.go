@@ -19,7 +19,9 @@ import (
 func configRewrite(s *session.Session, r *session.LocalCall) {
 	path := s.Server.Config.Value(config.ConfigFile)
 	rewrite := func() error {
-		return s.Server.Config.Rewrite(func(changes []conf.Change) error { return rewriteFile(s.Server, path, changes) })
+		return s.Server.Config.Rewrite(func(changes []conf.Change) error {
+			return rewriteFile(s.Server, path, changes)
+		})
 	}
 	respond := func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {

@@ -27,13 +27,14 @@ var clientKillSpec = command.Spec{
 			{Name: "ip:port", Type: command.ArgString, Deprecated: "2.8.12"},
 			{Name: "new-format", Type: command.ArgOneOf, Multiple: true, Args: []command.Arg{
 				{Name: "client-id", Type: command.ArgInteger, Token: "ID", Since: "2.8.12", Optional: true},
-				{Name: "normal_master_slave_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "2.8.12", Optional: true, Args: []command.Arg{
-					{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
-					{Name: "master", Type: command.ArgPureToken, Token: "MASTER", Since: "3.2.0"},
-					{Name: "slave", Type: command.ArgPureToken, Token: "SLAVE"},
-					{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA", Since: "5.0.0"},
-					{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
-				}},
+				{Name: "normal_master_slave_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "2.8.12",
+					Optional: true, Args: []command.Arg{
+						{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
+						{Name: "master", Type: command.ArgPureToken, Token: "MASTER", Since: "3.2.0"},
+						{Name: "slave", Type: command.ArgPureToken, Token: "SLAVE"},
+						{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA", Since: "5.0.0"},
+						{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
+					}},
 				{Name: "username", Type: command.ArgString, Token: "USER", Optional: true},
 				{Name: "ip:port", Type: command.ArgString, Token: "ADDR", Optional: true},
 				{Name: "ip:port", Type: command.ArgString, Token: "LADDR", Since: "6.2.0", Optional: true},
@@ -77,7 +78,8 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		unresponsive := s.Server.Unresponsive(a)
 		switch {
 		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
-			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients were not checked; "+strconv.FormatInt(killed, 10)+" connections were closed on other nodes"))
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients were not checked; "+
+				strconv.FormatInt(killed, 10)+" connections were closed on other nodes"))
 		case !f.legacy:
 			r.Out.Int(killed)
 		case killed == 0:

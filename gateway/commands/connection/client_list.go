@@ -47,12 +47,13 @@ var clientListSpec = command.Spec{
 	Route:      command.RouteLocal,
 	NodeScoped: true,
 	Args: []command.Arg{
-		{Name: "normal_master_replica_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true, Args: []command.Arg{
-			{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
-			{Name: "master", Type: command.ArgPureToken, Token: "MASTER"},
-			{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA"},
-			{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
-		}},
+		{Name: "normal_master_replica_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true,
+			Args: []command.Arg{
+				{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
+				{Name: "master", Type: command.ArgPureToken, Token: "MASTER"},
+				{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA"},
+				{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
+			}},
 		{Name: "id", Type: command.ArgBlock, Token: "ID", Since: "6.2.0", Optional: true, Args: []command.Arg{
 			{Name: "client-id", Type: command.ArgInteger, Multiple: true},
 		}},
@@ -299,7 +300,8 @@ func clientFlags(i session.ClientInfo, queued int, unix bool) string {
 		flag  byte
 	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleUpstream), 'M'},
 		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
-		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
+		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'},
+		{i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {
 			b.WriteByte(f.flag)
 		}

@@ -67,7 +67,8 @@ func clientPause(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		pauseClients(s.Server, r.Args)
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients may not be paused; clients of the other nodes are paused"))
+			r.Out.Error(handler.ErrUnresponsive(unresponsive,
+				"its clients may not be paused; clients of the other nodes are paused"))
 			return
 		}
 		r.Out.OK()

@@ -38,7 +38,8 @@ func clientSetinfo(s *session.Session, r *session.LocalCall) {
 	case len(value) > maxClientAttribute:
 		r.Out.Error(errAttributeTooLong(name))
 	case !validName(value):
-		r.Out.Error(reply.Error("ERR " + handler.OneLine(r.Args[2]) + " cannot contain spaces, newlines or special characters."))
+		r.Out.Error(reply.Error("ERR " + handler.OneLine(r.Args[2]) +
+			" cannot contain spaces, newlines or special characters."))
 	default:
 		s.SetLibrary(name == "lib-ver", string(value))
 		r.Out.OK()

@@ -26,11 +26,14 @@ func TestClientListAndInfo(t *testing.T) {
 	g := servertest.Start(t)
 	c, other := servertest.Dial(t, g), servertest.Dial(t, g)
 	c.Expect("SELECT 3", "+OK")
-	c.Match("CLIENT INFO", `^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
-		`multi=-1 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\d+ events=r cmd=client\|info user=default redir=-1 resp=2\\n"$`)
+	c.Match("CLIENT INFO",
+		`^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
+			`multi=-1 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\d+ events=r `+
+			`cmd=client\|info user=default redir=-1 resp=2\\n"$`)
 	other.Expect("MULTI", "+OK")
 	other.Expect("SET key value", "+QUEUED")
-	c.Match("CLIENT LIST ID "+lookupID(other, c), `flags=x db=0 .* multi=1 .* multi-mem=11 .* obl=0 .* events=r cmd=set `)
+	c.Match("CLIENT LIST ID "+lookupID(other, c),
+		`flags=x db=0 .* multi=1 .* multi-mem=11 .* obl=0 .* events=r cmd=set `)
 	c.Match("CLIENT LIST", `^"id=.*cmd=client\|list.*\\nid=.*\\n"$|^"id=.*\\nid=.*cmd=client\|list.*\\n"$`)
 	c.Expect("CLIENT LIST TYPE pubsub", `""`)
 	c.Expect("CLIENT LIST ID 0", `""`)

@@ -57,7 +57,8 @@ func TestAuth(t *testing.T) {
 	c.Expect("AUTH wrong", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.Expect("AUTH somebody secret", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.Expect("AUTH a b c", "-ERR syntax error")
-	c.Expect("HELLO 3 AUTH default secret SETNAME ''", `["server" "redis" "version" "7.0.15" "proto" :3 "id" :1025 "mode" "standalone" "role" "master" "modules" []]`)
+	c.Expect("HELLO 3 AUTH default secret SETNAME ''",
+		`["server" "redis" "version" "7.0.15" "proto" :3 "id" :1025 "mode" "standalone" "role" "master" "modules" []]`)
 	c.Expect("GET k", "nil")
 	c.Expect("RESET", "+RESET")
 	c.Expect("GET k", "-NOAUTH Authentication required.")
@@ -72,7 +73,8 @@ func TestAuth(t *testing.T) {
 func TestAuthLiftsParserLimitsImmediately(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t, func(c *server.Config) { c.RequirePass = "secret" }))
 	big := strings.Repeat("x", 20000)
-	fmt.Fprintf(c.Conn, "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(big), big)
+	fmt.Fprintf(c.Conn, "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n",
+		len(big), big)
 	if got := c.Read() + " " + c.Read(); got != "+OK +OK" {
 		t.Error(got)
 	}

@@ -13,9 +13,10 @@ var quitSpec = command.Spec{
 	Summary:    "Closes the connection",
 	Complexity: "O(1)",
 	Arity:      -1,
-	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy | command.Immediate | command.WhileSubscribed,
-	ACL:        command.CatConnection,
-	Route:      command.RouteLocal,
+	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth |
+		command.AllowBusy | command.Immediate | command.WhileSubscribed,
+	ACL:   command.CatConnection,
+	Route: command.RouteLocal,
 }
 
 func quit(s *session.Session, r *session.LocalCall) {

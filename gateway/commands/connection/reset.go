@@ -13,9 +13,10 @@ var resetSpec = command.Spec{
 	Summary:    "Restores the connection to its initial state",
 	Complexity: "O(1)",
 	Arity:      1,
-	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy | command.Immediate | command.WhileSubscribed,
-	ACL:        command.CatConnection,
-	Route:      command.RouteLocal,
+	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth |
+		command.AllowBusy | command.Immediate | command.WhileSubscribed,
+	ACL:   command.CatConnection,
+	Route: command.RouteLocal,
 }
 
 func reset(s *session.Session, r *session.LocalCall) {

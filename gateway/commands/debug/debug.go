@@ -120,7 +120,8 @@ func parseThreshold(arg []byte) (n uint32, ok bool) {
 
 // isDebugToggle reports whether arg is a DEBUG subcommand that turns a feature on or off on all nodes.
 func isDebugToggle(arg []byte) bool {
-	return handler.EqualFold(arg, "set-active-expire") || handler.EqualFold(arg, "pause-cron") || handler.EqualFold(arg, "set-disable-deny-scripts")
+	return handler.EqualFold(arg, "set-active-expire") || handler.EqualFold(arg, "pause-cron") ||
+		handler.EqualFold(arg, "set-disable-deny-scripts")
 }
 
 func debugReload(s *session.Session, r *session.LocalCall) {
@@ -137,7 +138,8 @@ func debugReload(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	if noFlush && !merge && scripting.VisibleFunctions(s, r).Len() > 0 {
-		r.Out.Error("ERR Error trying to load the RDB dump: its function libraries already exist, and MERGE was not specified")
+		r.Out.Error("ERR Error trying to load the RDB dump: its function libraries already exist, and MERGE was not " +
+			"specified")
 		return
 	}
 	debugAllNodes(s, r)
@@ -146,7 +148,8 @@ func debugReload(s *session.Session, r *session.LocalCall) {
 // debugIsClusterWide reports whether a DEBUG subcommand must run on all nodes, because it affects how keys or scripts
 // are handled.
 func debugIsClusterWide(args [][]byte) bool {
-	return len(args) == 3 && (isDebugToggle(args[1]) || handler.EqualFold(args[1], packedThreshold)) || len(args) > 1 && (handler.EqualFold(args[1], "reload") || handler.EqualFold(args[1], "loadaof"))
+	return len(args) == 3 && (isDebugToggle(args[1]) || handler.EqualFold(args[1], packedThreshold)) ||
+		len(args) > 1 && (handler.EqualFold(args[1], "reload") || handler.EqualFold(args[1], "loadaof"))
 }
 
 func debugAllNodes(s *session.Session, r *session.LocalCall) {

@@ -13,7 +13,8 @@ import (
 )
 
 func TestDebugIsRefusedByDefault(t *testing.T) {
-	const refused = `-ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, ` +
+	const refused = `-ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can ` +
+		`run it from a local connection, ` +
 		`otherwise you need to set this option in the configuration file, and then restart the server.`
 	c := servertest.Dial(t, servertest.Start(t, func(c *server.Config) { c.EnableDebug = "no" }))
 	c.Expect("DEBUG SLEEP 0", refused)
@@ -62,7 +63,8 @@ func TestDebugObjectAndOthers(t *testing.T) {
 	c.Expect("DEBUG OBJECT k", "-ERR no such key")
 	c.Expect("SET k 1", "+OK")
 	before := c.Do("DEBUG OBJECT k")
-	c.Match("DEBUG OBJECT k", `^\+Value at:0x[0-9a-f]+ refcount:\d+ encoding:int serializedlength:8 lru:\d+ lru_seconds_idle:\d+$`)
+	c.Match("DEBUG OBJECT k",
+		`^\+Value at:0x[0-9a-f]+ refcount:\d+ encoding:int serializedlength:8 lru:\d+ lru_seconds_idle:\d+$`)
 	c.Expect("INCR k", ":2")
 	before, _, _ = strings.Cut(before, " lru:")
 	if after, _, _ := strings.Cut(c.Do("DEBUG OBJECT k"), " lru:"); after != before {

@@ -11,7 +11,8 @@ import (
 
 func TestLatencyReportsEvictions(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
-	c.Expect("CONFIG SET latency-monitor-threshold 1 maxmemory-eviction-tenacity 100 maxmemory-policy allkeys-lru", "+OK")
+	c.Expect("CONFIG SET latency-monitor-threshold 1 maxmemory-eviction-tenacity 100 maxmemory-policy allkeys-lru",
+		"+OK")
 	args := []string{"MSET"}
 	for i := range 20_000 {
 		args = append(args, fmt.Sprint("key", i), "value")

@@ -35,7 +35,9 @@ var hotkeysSpec = command.Spec{
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Subs:       []*command.Spec{&hotkeysGetSpec, &hotkeysHelpSpec, &hotkeysResetSpec, &hotkeysStartSpec, &hotkeysStopSpec},
+	Subs: []*command.Spec{
+		&hotkeysGetSpec, &hotkeysHelpSpec, &hotkeysResetSpec, &hotkeysStartSpec, &hotkeysStopSpec,
+	},
 }
 
 var hotkeysGetSpec = command.Spec{
@@ -125,7 +127,9 @@ func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r
 
 // hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, to that of
 // all other nodes.
-func hotkeysCommand(spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error)) session.Command {
+func hotkeysCommand(
+	spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error),
+) session.Command {
 	applyLocally := func(srv *session.Server, args [][]byte) (err reply.Error) {
 		srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
 			t, err = change(t, args)
@@ -145,7 +149,8 @@ func hotkeysCommand(spec *command.Spec, change func(*stats.HotTracking, [][]byte
 			}
 			r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-					r.Out.Error(handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
+					r.Out.Error(
+						handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
 					return
 				}
 				r.Out.OK()
@@ -294,8 +299,10 @@ func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, se
 		name  string
 		value int64
 	}{
-		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", stats.FastSampleRatio}, {"all-commands-all-slots-us", int64(seconds * 1e6)},
-		{"collection-start-time-unix-ms", t.Began.UnixMilli()}, {"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
+		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", stats.FastSampleRatio},
+		{"all-commands-all-slots-us", int64(seconds * 1e6)},
+		{"collection-start-time-unix-ms", t.Began.UnixMilli()},
+		{"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
 	}
 	w.Array(1)
 	w.Map(len(fields) + 2)

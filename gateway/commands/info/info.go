@@ -164,7 +164,8 @@ func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerRepl
 		r.Out.Verbatim("txt", w.out)
 		return
 	}
-	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))), append([][]byte{nil, sumTotals(a).encode()}, r.Args[1:]...)
+	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))),
+		append([][]byte{nil, sumTotals(a).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
 		return
@@ -188,7 +189,9 @@ func infoProgramName(s *session.Session, totals bool) string {
 // that is when an operator needs it most.
 func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
 	s.FlushStats()
-	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes)}
+	w := infoReport{
+		srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes),
+	}
 	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
 		if d.IsLocal(i) && h.TryLockSpin() {
@@ -209,7 +212,8 @@ func unavailableShards(srv *session.Server) map[int]bool {
 	d := srv.Env.Topology.Load()
 	for i := range d.Assignments {
 		primary := d.Assignments[i].Primary
-		if m := d.Member(primary); m == nil || m.State == topology.Down || primary != d.Self && srv.PeerNet.Suspected(primary) {
+		if m := d.Member(primary); m == nil || m.State == topology.Down ||
+			primary != d.Self && srv.PeerNet.Suspected(primary) {
 			unavailable[i] = true
 		}
 	}
@@ -223,7 +227,8 @@ func infoProgram(t *saga.Tx) {
 	if t.Call.Post == nil { // running on the session's event loop
 		s.FlushStats()
 	}
-	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]), out: make([]byte, 0, typicalInfoBytes)}
+	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]),
+		out: make([]byte, 0, typicalInfoBytes)}
 	unavailable := map[int]bool{}
 	if t.Cmd.Name != infoAllName {
 		unavailable = unavailableShards(w.srv)

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// LocalFields returns all INFO fields for this node alone, as reported on its cluster-mode port. It does not query other
-// nodes, and it omits shards that stay busy for longer than shardLockTimeout.
+// LocalFields returns all INFO fields for this node alone, as reported on its cluster-mode port. It does not query
+// other nodes, and it omits shards that stay busy for longer than shardLockTimeout.
 func LocalFields(srv *session.Server) map[string]string {
 	w := infoReport{srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes)}
 	d := srv.Env.Topology.Load()

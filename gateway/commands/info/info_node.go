@@ -30,7 +30,8 @@ func serverSection(w *infoReport) {
 		"run_id", w.srv.RunID, "tcp_port", w.port.Number,
 		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", up, "uptime_in_days", up/(24*60*60),
 		"hz", ticksPerSecond, "configured_hz", w.srv.Config.Value("hz"),
-		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file", w.srv.Config.Value(config.ConfigFile), "io_threads_active", 0,
+		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file",
+		w.srv.Config.Value(config.ConfigFile), "io_threads_active", 0,
 	)
 }
 
@@ -79,7 +80,8 @@ func memorySection(w *infoReport) {
 		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
 		"total_system_memory", system, "total_system_memory_human", humanBytes(system),
 		"used_memory_scripts_eval", cache.Bytes, "used_memory_functions", functions,
-		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human", humanBytes(int64(cache.Bytes+functions)),
+		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human",
+		humanBytes(int64(cache.Bytes+functions)),
 		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
 		"number_of_libraries", len(scripts.Functions().Libraries),
 		"maxmemory", limit, "maxmemory_human", humanBytes(limit),
@@ -90,8 +92,10 @@ func memorySection(w *infoReport) {
 		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
 		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.portStats.Garbage,
 		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
-		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap", stats.HeapBytes(),
-		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used", m.overhead.Transit,
+		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap",
+		stats.HeapBytes(),
+		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used",
+		m.overhead.Transit,
 		"troupe_container_limit", w.srv.Memory.ContainerLimit,
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)

@@ -22,13 +22,15 @@ func needsShardStats(wanted func(*section) bool) bool {
 func infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	peers := srv.Peers()
-	if len(peers) == 0 || s.Port.ClusterMode || srv.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) || len(unavailableShards(srv)) > 0 {
+	if len(peers) == 0 || s.Port.ClusterMode || srv.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) ||
+		len(unavailableShards(srv)) > 0 {
 		infoWithTotals(s, r, nil)
 		return
 	}
 	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.PeerReplies) {
 		local, epoch, ok := localShardStats(srv)
-		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes), clusterStats: local.Clone(), nodeStats: local}
+		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
+			clusterStats: local.Clone(), nodeStats: local}
 		for i := range a {
 			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
 		}

@@ -24,10 +24,12 @@ func replicationSection(w *infoReport) {
 		w.fields("min_slaves_good_slaves", d.FaultTolerance())
 	}
 	for i, c := range downstream {
-		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
+		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d",
+			c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
 	}
 	for i, m := range inSync {
-		w.field("slave"+strconv.Itoa(len(downstream)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
+		w.field("slave"+strconv.Itoa(len(downstream)+i),
+			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
 	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
@@ -37,9 +39,11 @@ func replicationSection(w *infoReport) {
 		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
 	}
 	w.fields(
-		"master_failover_state", "no-failover", "troupe_replication_factor", d.ReplicationFactor, "troupe_replicas_in_sync", d.FaultTolerance()+1,
+		"master_failover_state", "no-failover", "troupe_replication_factor", d.ReplicationFactor,
+		"troupe_replicas_in_sync", d.FaultTolerance()+1,
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
-		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
+		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen",
+		0,
 	)
 }
 
@@ -65,7 +69,8 @@ func roleFields(w *infoReport) {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
-		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset", w.srv.Importer.Offset(),
+		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset",
+		w.srv.Importer.Offset(),
 		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
 }
 

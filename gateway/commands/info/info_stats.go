@@ -27,7 +27,8 @@ func persistenceSection(w *infoReport) {
 	}
 	w.fields(
 		"loading", boolToInt(w.srv.Loading() != ""), "async_loading", 0,
-		"current_save_keys_processed", boolToInt(!st.Began.IsZero())*st.Done, "current_save_keys_total", boolToInt(!st.Began.IsZero())*keys,
+		"current_save_keys_processed", boolToInt(!st.Began.IsZero())*st.Done, "current_save_keys_total",
+		boolToInt(!st.Began.IsZero())*keys,
 		"rdb_changes_since_last_save", changes, "rdb_bgsave_in_progress", boolToInt(!st.Began.IsZero()),
 		"rdb_last_save_time", persistence.LastSaved(w.srv).Unix(), "rdb_last_bgsave_status", okOrErr(!st.Failed),
 		"rdb_last_bgsave_time_sec", secondsOrNone(st.Took, st.Count > 0),
@@ -49,7 +50,8 @@ func persistenceSection(w *infoReport) {
 		left := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
 			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
-			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))), "loading_eta_seconds", int64(left/time.Second),
+			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))),
+			"loading_eta_seconds", int64(left/time.Second),
 		)
 	}
 }
@@ -92,13 +94,15 @@ func statsSection(w *infoReport) {
 		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
 		"instantaneous_input_kbps", kilobytes(rates.In), "instantaneous_output_kbps", kilobytes(rates.Out),
 		"rejected_connections", st.Rejected.Load(), "sync_full", repl.FullSyncs+downstream.Full,
-		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err", repl.ResumeFailures+downstream.ResumeFailures,
+		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err",
+		repl.ResumeFailures+downstream.ResumeFailures,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
-		"tracking_total_keys", w.portStats.TrackedKeys, "tracking_total_items", w.portStats.TrackedItems, "tracking_total_prefixes", prefixes,
+		"tracking_total_keys", w.portStats.TrackedKeys, "tracking_total_items", w.portStats.TrackedItems,
+		"tracking_total_prefixes", prefixes,
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
@@ -115,8 +119,9 @@ func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10))
 func commandstatsSection(w *infoReport) {
 	for _, c := range w.srv.Metrics.List() {
 		micros := c.Nanos / 1000
-		w.field("cmdstat_"+c.Info.FullName, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
-			c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))
+		w.field("cmdstat_"+c.Info.FullName,
+			fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+				c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))
 	}
 }
 

@@ -28,7 +28,8 @@ func TestInfoKeyspaceIsExact(t *testing.T) {
 	c.Match("EXEC", "db0:keys=51,")
 	c.Expect("SELECT 3", "+OK")
 	c.Expect("SET x v", "+OK")
-	c.Match("INFO keyspace", `^"# Keyspace\\r\\ndb0:keys=51,expires=1,avg_ttl=\d+\\r\\ndb3:keys=1,expires=0,avg_ttl=0\\r\\n"$`)
+	c.Match("INFO keyspace",
+		`^"# Keyspace\\r\\ndb0:keys=51,expires=1,avg_ttl=\d+\\r\\ndb3:keys=1,expires=0,avg_ttl=0\\r\\n"$`)
 }
 
 func TestInfoSections(t *testing.T) {
@@ -43,16 +44,19 @@ func TestInfoSections(t *testing.T) {
 		return strings.Join(found, " ")
 	}
 	const byDefault = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace"
-	const all = "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats Latencystats Cluster Keyspace Cluster_totals"
+	const all = "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats " +
+		"Latencystats Cluster Keyspace Cluster_totals"
 	for args, want := range map[string]string{
 		"": byDefault, "default": byDefault, "all": all, "EVERYTHING": all,
-		"keyspace server": "Server Keyspace", "default commandstats": strings.Replace(byDefault, "Err", "Commandstats Err", 1), "bogus": "",
+		"keyspace server":      "Server Keyspace",
+		"default commandstats": strings.Replace(byDefault, "Err", "Commandstats Err", 1), "bogus": "",
 	} {
 		if got := titles(args); got != want {
 			t.Errorf("INFO %s: %s, want %s", args, got, want)
 		}
 	}
-	c.Match("INFO server", `redis_version:7.0.15\\r\\n.*troupe_shards:4\\r\\ntroupe_recovered_panics:0\\r\\n.*run_id:[0-9a-f]{40}\\r`)
+	c.Match("INFO server",
+		`redis_version:7.0.15\\r\\n.*troupe_shards:4\\r\\ntroupe_recovered_panics:0\\r\\n.*run_id:[0-9a-f]{40}\\r`)
 	c.Match("INFO memory", `used_memory:[1-9]\d+\\r\\nused_memory_human:\d+\.\d\d[KMG]\\r`)
 	c.Match("INFO clients", `connected_clients:1\\r`)
 }
@@ -60,13 +64,15 @@ func TestInfoSections(t *testing.T) {
 func TestInfoCommandAndErrorStats(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("CONFIG RESETSTAT", "+OK")
-	c.Match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
+	c.Match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,`+
+		`usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
 	c.Do("LPUSH l x")
 	c.Do("INCR l") // fails
 	c.Do("INCR")   // rejected
 	c.Do("GET l")  // fails
 	c.Do("BOGUS")
-	if got := c.Info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") || !strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {
+	if got := c.Info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") ||
+		!strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {
 		t.Error(got)
 	}
 	c.ExpectInfo("errorstat_WRONGTYPE", "count=2")

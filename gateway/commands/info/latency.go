@@ -172,7 +172,8 @@ func drawSpikes(event string, h *stats.LatencyHistory, now int64) []byte {
 
 func latencyDoctor(s *session.Session, r *session.LocalCall) {
 	if s.Server.Limits.Load().Slow.SpikeMillis == 0 {
-		r.Out.Verbatim("txt", []byte("Latency monitoring is disabled. Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n"))
+		r.Out.Verbatim("txt", []byte("Latency monitoring is disabled. Enable it with CONFIG SET "+
+			"latency-monitor-threshold <milliseconds>.\n"))
 		return
 	}
 	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
@@ -197,7 +198,8 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 
 // latencyAdvice holds the advice that LATENCY DOCTOR gives for each event.
 var latencyAdvice = [...]string{
-	stats.CommandEvent:       "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips to other nodes.",
+	stats.CommandEvent: "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips " +
+		"to other nodes.",
 	stats.EvictionCycleEvent: "maxmemory-eviction-tenacity controls how long eviction may run before a command.",
 	stats.EvictionDelEvent:   "Large values are slow to free.",
 }

@@ -118,7 +118,8 @@ func writeHistogram(w *reply.Writer, h *stats.LatencyHistogram) {
 	for i, n := range h {
 		sum += int64(n)
 		upper := stats.LatencyBucketBound(i)
-		if last := i == len(h)-1; sum == counted || !last && (upper >= maxNanos || bits.OnesCount64(uint64(upper)) != 1) {
+		if last := i == len(h)-1; sum == counted ||
+			!last && (upper >= maxNanos || bits.OnesCount64(uint64(upper)) != 1) {
 			continue
 		}
 		bound := min(upper+upper>>7, maxNanos) - 1

@@ -48,6 +48,7 @@ func lolwut(_ *session.Session, r *session.LocalCall) {
 		text.WriteByte('\n')
 		cells = next
 	}
-	text.WriteString("\nStephen Wolfram - Rule 30, 1983. Troupe ver. " + version.Number + ", compatible with Redis ver. " + version.Redis + "\n")
+	text.WriteString("\nStephen Wolfram - Rule 30, 1983. Troupe ver. " + version.Number +
+		", compatible with Redis ver. " + version.Redis + "\n")
 	r.Out.Verbatim("txt", []byte(text.String()))
 }

@@ -21,7 +21,9 @@ type memoryUsage struct {
 }
 
 func (w *infoReport) memory() memoryUsage {
-	m := memoryUsage{replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.srv.Overhead(), resident: process.Sample().resident}
+	m := memoryUsage{
+		replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.srv.Overhead(), resident: process.Sample().resident,
+	}
 	m.used = w.nodeStats.Used + m.replicas + m.overhead.Total()
 	m.peak = w.srv.Samples.Peak(m.used)
 	return m
@@ -53,8 +55,10 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	}
 	fraction := func(a, b int64) float64 { return float64(a) / float64(max(b, 1)) }
 	fields := []any{
-		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog", m.overhead.Backlog,
-		"clients.slaves", m.overhead.Downstream, "clients.normal", m.overhead.Clients, "cluster.links", int64(0), "aof.buffer", int64(0),
+		"peak.allocated", m.peak, "total.allocated", m.used, "startup.allocated", int64(0), "replication.backlog",
+		m.overhead.Backlog,
+		"clients.slaves", m.overhead.Downstream, "clients.normal", m.overhead.Clients, "cluster.links", int64(0),
+		"aof.buffer", int64(0),
 		"lua.caches", int64(w.srv.Env.Scripts.Stats().Bytes),
 		"functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
 	}
@@ -64,10 +68,13 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		}
 	}
 	fields = append(fields,
-		"overhead.total", m.used-w.nodeStats.Used, "keys.count", keys, "keys.bytes-per-key", w.nodeStats.Used/max(keys, 1),
-		"dataset.bytes", w.nodeStats.Used, "dataset.percentage", 100*fraction(w.nodeStats.Used, m.used), "peak.percentage", 100*fraction(m.used, m.peak),
+		"overhead.total", m.used-w.nodeStats.Used, "keys.count", keys, "keys.bytes-per-key",
+		w.nodeStats.Used/max(keys, 1),
+		"dataset.bytes", w.nodeStats.Used, "dataset.percentage", 100*fraction(w.nodeStats.Used, m.used),
+		"peak.percentage", 100*fraction(m.used, m.peak),
 		"allocator.allocated", m.used, "allocator.active", m.active(w), "allocator.resident", m.resident,
-		"allocator-fragmentation.ratio", fraction(m.active(w), m.used), "allocator-fragmentation.bytes", m.active(w)-m.used,
+		"allocator-fragmentation.ratio", fraction(m.active(w), m.used), "allocator-fragmentation.bytes",
+		m.active(w)-m.used,
 		"allocator-rss.ratio", fraction(m.resident, m.active(w)), "allocator-rss.bytes", m.resident-m.active(w),
 		"rss-overhead.ratio", float64(1), "rss-overhead.bytes", int64(0),
 		"fragmentation", fraction(m.resident, m.used), "fragmentation.bytes", m.resident-m.used,
@@ -108,13 +115,17 @@ func memoryDoctor(s *session.Session, r *session.LocalCall) {
 	unread, unsent := samples.Buffers()
 	var found []string
 	if float64(peak) > doctorMaxRatio*float64(used) {
-		found = append(found, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+" now. Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it immediately.")
+		found = append(found, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+
+			" now. Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it "+
+			"immediately.")
 	}
 	if float64(resident-runtimeResidentBytes) > doctorMaxRatio*float64(used) {
-		found = append(found, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
+		found = append(found, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+
+			humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
 	}
 	if max(unread, unsent) > doctorMaxClientBuffer {
-		found = append(found, "Client buffers: one client has "+humanBytes(max(unread, unsent))+" of unread input or unsent output. Run CLIENT LIST to identify it.")
+		found = append(found, "Client buffers: one client has "+humanBytes(max(unread, unsent))+
+			" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
 	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {
 		found = append(found, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
@@ -133,7 +144,8 @@ func memoryDoctor(s *session.Session, r *session.LocalCall) {
 func memoryMallocStats(_ *session.Session, r *session.LocalCall) {
 	var samples []metrics.Sample
 	for _, m := range metrics.All() {
-		if m.Kind == metrics.KindUint64 && (strings.HasPrefix(m.Name, "/memory/") || strings.HasPrefix(m.Name, "/gc/heap/")) {
+		if m.Kind == metrics.KindUint64 &&
+			(strings.HasPrefix(m.Name, "/memory/") || strings.HasPrefix(m.Name, "/gc/heap/")) {
 			samples = append(samples, metrics.Sample{Name: m.Name})
 		}
 	}

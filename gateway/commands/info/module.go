@@ -78,10 +78,11 @@ var moduleLoadexSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "path", Type: command.ArgString},
-		{Name: "configs", Type: command.ArgBlock, Token: "CONFIG", Optional: true, Multiple: true, MultipleToken: true, Args: []command.Arg{
-			{Name: "name", Type: command.ArgString},
-			{Name: "value", Type: command.ArgString},
-		}},
+		{Name: "configs", Type: command.ArgBlock, Token: "CONFIG", Optional: true, Multiple: true, MultipleToken: true,
+			Args: []command.Arg{
+				{Name: "name", Type: command.ArgString},
+				{Name: "value", Type: command.ArgString},
+			}},
 		{Name: "args", Type: command.ArgBlock, Token: "ARGS", Optional: true, Multiple: true, Args: []command.Arg{
 			{Name: "arg", Type: command.ArgString},
 		}},
@@ -104,7 +105,8 @@ var moduleUnloadSpec = command.Spec{
 }
 
 // errNoModules starts with the same text as the Redis error for enable-module-command no.
-const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, because they depend on Redis internals; use FUNCTION LOAD to add Lua code."
+const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, because they depend on " +
+	"Redis internals; use FUNCTION LOAD to add Lua code."
 
 var moduleHelpLines = []string{
 	"LIST",

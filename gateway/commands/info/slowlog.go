@@ -130,7 +130,9 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 			list = append(list, parseSlowlogEntries(a[i].Reply)...)
 		}
 		if len(a) > 0 {
-			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int { return cmp.Compare(b.Began+b.Took, a.Began+a.Took) })
+			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int {
+				return cmp.Compare(b.Began+b.Took, a.Began+a.Took)
+			})
 		}
 		if n >= 0 && int64(len(list)) > n {
 			list = list[:n]

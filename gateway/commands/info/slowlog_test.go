@@ -57,11 +57,13 @@ func TestLatencyHistogram(t *testing.T) {
 	c.Do("CLIENT ID")
 	c.Do("CLIENT GETNAME")
 	c.Expect("BLPOP l 0.6", "nil")
-	c.Match("LATENCY HISTOGRAM nothing client|id SET", `^\["client\|id" \["calls" :1 "histogram_usec" \[:\d+ :1\]\] "set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
+	c.Match("LATENCY HISTOGRAM nothing client|id SET", `^\["client\|id" \["calls" :1 "histogram_usec" \[:\d+ :1\]\] `+
+		`"set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
 	c.Match("LATENCY HISTOGRAM set SET set", `^\["set" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)
 	c.Match("LATENCY HISTOGRAM client", `^\["client\|getname" .* "client\|id" .*\]$`)
 	c.Match("LATENCY HISTOGRAM blpop", `^\["blpop" \["calls" :1 "histogram_usec" \[:\d{1,5} :1\]\]\]$`)
-	c.Match("INFO latencystats", `latency_percentiles_usec_blpop:p50=\d{1,5}\.\d{3},p99=\d{1,5}\.\d{3},p99\.9=\d{1,5}\.\d{3}\\r`)
+	c.Match("INFO latencystats",
+		`latency_percentiles_usec_blpop:p50=\d{1,5}\.\d{3},p99=\d{1,5}\.\d{3},p99\.9=\d{1,5}\.\d{3}\\r`)
 	c.Expect("CONFIG SET latency-tracking no latency-tracking-info-percentiles 12.50", "+OK")
 	c.Expect("INFO latencystats", `"# Latencystats\r\n"`)
 	c.Expect("CONFIG GET latency-tracking-info-percentiles", `["latency-tracking-info-percentiles" "12.5"]`)

@@ -41,7 +41,8 @@ var TroupeStatsSpec = command.Spec{
 // troupeStats implements TROUPE STATS by querying all nodes. Nodes that do not respond are omitted from the reply.
 func troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
-		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
+		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 " +
+			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
@@ -111,8 +112,10 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	w, _ := parseStatsRequest(args)
 	d := srv.Env.Topology.Load()
 	n := &stats.Node{
-		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
-		Processors: runtime.NumCPU(), MemoryLimit: configuredMemoryLimit(srv), MachineMemory: process.SystemBytes(), BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
+		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number,
+		ConsolePort: int(srv.Ports.Console.Load()),
+		Processors:  runtime.NumCPU(), MemoryLimit: configuredMemoryLimit(srv), MachineMemory: process.SystemBytes(),
+		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
 		History: srv.Samples.History.Since(w.resolution, w.since),
 	}
 	if w.log {
@@ -133,7 +136,8 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	}
 	for i, h := range srv.Env.Shards {
 		if d.IsLocal(i) {
-			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(), Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
+			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(),
+				Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
 		}
 	}
 	return n
@@ -146,7 +150,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) stats.Vitals {
 		Import: srv.Importer.Stats(), TooFewReplicas: srv.TooFewReplicas(limits),
 		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
 		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
-		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full, SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
+		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
+		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: srv.Config.Value("alert-silence"),
 		Memory:       memoryVitals(srv),
 		Unloaded:     saves.Unloaded,
@@ -171,13 +176,15 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 // backgroundJobs returns the node's long-running tasks. Shard moves are omitted, because the catalog tracks them.
 func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []stats.Job) {
 	if c := replicationStats(srv); c.Unsent > 0 {
-		all = append(all, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys survive a failure", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+		all = append(all, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys " +
+			"survive a failure", Unit: "keys", Done: c.Sent, Left: c.Unsent})
 	}
 	if m := srv.Importer.Stats(); m != nil && m.FullSync != nil {
 		all = append(all, *m.FullSync)
 	}
 	if !saves.Began.IsZero() {
-		all = append(all, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client", Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
+		all = append(all, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client",
+			Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
 	}
 	return all
 }
@@ -185,7 +192,9 @@ func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []stats
 func commandStats(srv *session.Server) (list []stats.Command) {
 	for _, c := range srv.Metrics.List() {
 		took := c.Latency.Classes()
-		list = append(list, stats.Command{Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: took.Pairs()})
+		list = append(list, stats.Command{
+			Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: took.Pairs(),
+		})
 	}
 	return list
 }

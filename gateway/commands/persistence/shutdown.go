@@ -9,15 +9,17 @@ import (
 )
 
 var shutdownSpec = command.Spec{
-	Name:       "shutdown",
-	Number:     195,
-	Group:      command.GroupServer,
-	Since:      "1.0.0",
-	Summary:    "Stops the node after handing off its shards, or after saving its data if it is the only node",
-	Complexity: "O(N) in the background, where N is the number of keys on the node; O(1) with NOW or if there is no other node",
-	Arity:      -1,
-	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
-	Route:      command.RouteLocal,
+	Name:    "shutdown",
+	Number:  195,
+	Group:   command.GroupServer,
+	Since:   "1.0.0",
+	Summary: "Stops the node after handing off its shards, or after saving its data if it is the only node",
+	Complexity: "O(N) in the background, where N is the number of keys on the node; O(1) with NOW or if there is no " +
+		"other node",
+	Arity: -1,
+	Flags: command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti |
+		command.AllowBusy,
+	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "nosave_save", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "nosave", Type: command.ArgPureToken, Token: "NOSAVE"},

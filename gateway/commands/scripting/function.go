@@ -21,7 +21,8 @@ var functionCommands = []session.Command{
 	{Spec: &functionKillSpec, Run: functionKill.run, ForPeer: functionKill.forPeer},
 	{Spec: &functionListSpec, Run: functionList},
 	{Spec: &functionLoadSpec, Run: functionLoad, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareLoad},
-	{Spec: &functionRestoreSpec, Run: functionRestore, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareRestore},
+	{Spec: &functionRestoreSpec, Run: functionRestore, ForPeer: functionVersionForPeer, AlsoInTx: true,
+		Prepare: prepareRestore},
 	{Spec: &functionStatsSpec, Run: functionStats, ForPeer: functionStatsForPeer},
 }
 
@@ -80,7 +81,9 @@ func functionList(s *session.Session, r *session.LocalCall) {
 				r.Out.Error(reply.ErrPatternTooComplex)
 				return
 			}
-			libraries = slices.DeleteFunc(libraries, func(l *script.Library) bool { return !glob.Match(r.Args[i], []byte(l.Name), true) })
+			libraries = slices.DeleteFunc(libraries, func(l *script.Library) bool {
+				return !glob.Match(r.Args[i], []byte(l.Name), true)
+			})
 		default:
 			r.Out.Error(reply.Error("ERR Unknown argument " + handler.OneLine(r.Args[i])))
 			return

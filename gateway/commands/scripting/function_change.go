@@ -29,7 +29,8 @@ const (
 	errRestorePolicy reply.Error = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
 )
 
-var errLibrariesFull = reply.Error(fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
+var errLibrariesFull = reply.Error(
+	fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
 
 // swapRetryInterval is how long a change waits before it is retried, so that this node can learn of the change that
 // committed first.
@@ -110,7 +111,9 @@ func functionLoad(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	read := readerOf(r, func() libraryReader { return codeReader(s.Server, code) })
-	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(current *script.Functions) (*script.Functions, error) {
+	changeFunctions(s, r, func(w *reply.Writer) {
+		w.BulkString(name)
+	}, func(current *script.Functions) (*script.Functions, error) {
 		switch old := current.Library(name); {
 		case old != nil && old.Code == code && (replace || idempotent):
 			return current, nil
@@ -142,7 +145,9 @@ func functionFlush(s *session.Session, r *session.LocalCall) {
 	case len(r.Args) == 3 && !handler.ArgIs(r, 2, "sync") && !handler.ArgIs(r, 2, "async"):
 		r.Out.Error(errFlushOption)
 	default:
-		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) { return &script.Functions{}, nil })
+		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) {
+			return &script.Functions{}, nil
+		})
 	}
 }
 

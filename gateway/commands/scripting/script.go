@@ -133,7 +133,8 @@ var scriptLoadSpec = command.Spec{
 const (
 	errScriptFlushOption reply.Error = "ERR SCRIPT FLUSH only support SYNC|ASYNC option"
 	errScriptNotBusy     reply.Error = "NOTBUSY No scripts in execution right now."
-	errScriptUnkillable  reply.Error = "UNKILLABLE Sorry the script already executed write commands against the dataset. " +
+	errScriptUnkillable  reply.Error = "UNKILLABLE Sorry the script already executed write commands against the " +
+		"dataset. " +
 		"You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
 )
 

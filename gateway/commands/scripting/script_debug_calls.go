@@ -14,17 +14,22 @@ import (
 )
 
 var debuggedSpec = command.Spec{
-	Name: "~debugged", Number: 601, Group: command.GroupScripting, Arity: 1, Flags: command.Internal, Route: command.RouteSaga,
+	Name: "~debugged", Number: 601, Group: command.GroupScripting, Arity: 1, Flags: command.Internal,
+	Route: command.RouteSaga,
 }
 
 // maxDebuggedBytes limits the total size of the arguments and replies that are recorded for a debugged script.
 const maxDebuggedBytes = 64 << 20
 
 const (
-	errDebugHistoryFull reply.Error = "ERR The script called more commands than the debugger can record; no changes were made"
-	errDebugDiverged    reply.Error = "ERR The script was rolled back by a conflicting command and could not be replayed identically; no changes were made"
+	errDebugHistoryFull reply.Error = "ERR The script called more commands than the debugger can record; no changes " +
+		"were made"
+	errDebugDiverged reply.Error = "ERR The script was rolled back by a conflicting command and could not be " +
+		"replayed identically; no changes were made"
 
-	hintRepeated = "<hint> The script's writes are rolled back and replayed at each stop, and one returned a different result this time. It depends on time, randomness or keys that another client has changed. SCRIPT DEBUG SYNC avoids these replays."
+	hintRepeated = "<hint> The script's writes are rolled back and replayed at each stop, and one returned a " +
+		"different result this time. It depends on time, randomness or keys that another client has changed. SCRIPT " +
+		"DEBUG SYNC avoids these replays."
 )
 
 // debugExecutor executes the commands of a debugged script in a saga that receives them one at a time.
@@ -100,7 +105,8 @@ func (c *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
 	c.saga = s
-	c.request.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
+	c.request.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out},
+		func() { s.served <- false })
 	return <-s.served
 }
 

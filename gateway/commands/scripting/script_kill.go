@@ -22,7 +22,8 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 	}
 	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, a session.PeerReplies) {
 		local := s.Server.Env.ScriptTracker.KillSlow(k.kind)
-		running, slow, killed, oldest, oldestNode := local.Running, local.Slow, local.Killed, local.Oldest, topology.MemberNumber(0)
+		running, slow, killed, oldest, oldestNode :=
+			local.Running, local.Slow, local.Killed, local.Oldest, topology.MemberNumber(0)
 		for _, t := range a {
 			remote := parseKillResult(t.Reply)
 			running, slow, killed = running+remote.running, slow+remote.slow, killed+remote.killed
@@ -34,14 +35,15 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 		case running > 0 && slow == 0 && oldestNode == 0:
 			k.killLocal(s, r)
 		case running > 0 && slow == 0:
-			r.QueryNodes(s, []topology.MemberNumber{oldestNode}, [][]byte{killOldest}, func(r *session.LocalCall, a session.PeerReplies) {
-				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-					r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script may still be running"))
-					return
-				}
-				remote := parseKillResult(a[0].Reply)
-				k.writeReply(s, r, remote.running, remote.killed)
-			})
+			r.QueryNodes(s, []topology.MemberNumber{oldestNode}, [][]byte{killOldest},
+				func(r *session.LocalCall, a session.PeerReplies) {
+					if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+						r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script may still be running"))
+						return
+					}
+					remote := parseKillResult(a[0].Reply)
+					k.writeReply(s, r, remote.running, remote.killed)
+				})
 		case running == 0 && s.Server.Unresponsive(a) != "":
 			r.Out.Error(handler.ErrUnresponsive(s.Server.Unresponsive(a), "it may be running a script"))
 		default:

@@ -191,10 +191,11 @@ func nodeWithPanickingCommand(t *testing.T) *server.Node {
 	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
 	before := commands.Commands
 	defer func() { commands.Commands = before }()
-	commands.Commands = append(slices.Clone(before), session.Command{Spec: &spec, Run: func(_ *session.Session, r *session.LocalCall) {
-		r.Out.Array(2)
-		panic("stumbled")
-	}})
+	commands.Commands = append(slices.Clone(before),
+		session.Command{Spec: &spec, Run: func(_ *session.Session, r *session.LocalCall) {
+			r.Out.Array(2)
+			panic("stumbled")
+		}})
 	return servertest.Start(t)
 }
 

@@ -34,7 +34,8 @@ func TestRewrite(t *testing.T) {
 	changes := []Change{{"new", "old", [][]string{{"a b"}}}, {"save", "", [][]string{{"9", "1"}}}}
 	for before, want := range map[string]string{
 		"# new 0\nOLD 1\nsave 1 1\n x  y\nsave 2 2": "# new 0\nnew \"a b\"\n x  y\nsave 9 1\n",
-		"new 1\ninclude *.more\n":                   "include *.more\n" + rewriteMarker + "\nnew \"a b\"\nsave \"\"\nsave 9 1\n",
+		"new 1\ninclude *.more\n": "include *.more\n" + rewriteMarker +
+			"\nnew \"a b\"\nsave \"\"\nsave 9 1\n",
 	} {
 		for _, text := range []string{before, want} {
 			write(t, "a.conf", text)

@@ -128,7 +128,8 @@ func (r *reader) include(d *Directive) (err error) {
 	}
 	for _, path := range paths {
 		if r.files++; r.files > maxFiles {
-			return fmt.Errorf("%s: include: more than %d files; check whether a file includes itself", d.Location(), maxFiles)
+			return fmt.Errorf("%s: include: more than %d files; check whether a file includes itself",
+				d.Location(), maxFiles)
 		}
 		text, err := readFile(path)
 		if err != nil {

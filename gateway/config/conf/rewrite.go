@@ -68,7 +68,8 @@ func formatLine(name string, args []string) string {
 
 // quote quotes an argument, if necessary, so that parseLine reads it back unchanged.
 func quote(word string) string {
-	if word != "" && !strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' }) {
+	if word != "" &&
+		!strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\'' }) {
 		return word
 	}
 	out := []byte{'"'}

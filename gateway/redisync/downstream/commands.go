@@ -64,7 +64,8 @@ var replconfSpec = command.Spec{
 const noStream = "?"
 
 const (
-	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported; use `troupe import switch` to make the cluster the master"
+	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported; use `troupe import switch` to make the cluster " +
+		"the master"
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
 )
 
@@ -133,7 +134,8 @@ func configure(link *session.ReplicationLink, option, value []byte) reply.Error 
 	case "capa":
 	case "ip-address":
 		if len(value) > maxHost {
-			return reply.Error(fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
+			return reply.Error(
+				fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
 		}
 		link.Host = reply.Text(value)
 	case "listening-port", "rdb-only":

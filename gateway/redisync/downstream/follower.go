@@ -104,7 +104,8 @@ func (r *follower) serve(resumes bool, offset int64) {
 		}
 	}
 	if err != nil && !errors.Is(err, errDisconnected) && r.x.ctx.Err() == nil {
-		r.x.log.Warn("downstream link closed; the server will resync", "downstream", r.session.Conn.Remote, "error", err)
+		r.x.log.Warn("downstream link closed; the server will resync", "downstream", r.session.Conn.Remote, "error",
+			err)
 	}
 	r.cancel(err)
 	r.session.Kill()

@@ -69,12 +69,15 @@ func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uin
 		if err != nil {
 			return err
 		}
-		if pause = min(2*pause, maxPollInterval); slices.ContainsFunc(feeds, func(f []byte) bool { return len(f) > 0 }) {
+		if pause = min(2*pause, maxPollInterval); slices.ContainsFunc(feeds, func(f []byte) bool {
+			return len(f) > 0
+		}) {
 			pause = minPollInterval
 		}
 		if now := srv.Env.Scripts.Functions(); now.Version > functions {
 			functions = now.Version
-			more = feed.AppendCommand(more, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(now.Codes()), []byte("FLUSH"))
+			more = feed.AppendCommand(more, "FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(now.Codes()),
+				[]byte("FLUSH"))
 		}
 		l := srv.Limits.Load()
 		if time.Since(pinged) >= l.PingPeriod {

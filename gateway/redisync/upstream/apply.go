@@ -178,7 +178,8 @@ func (a *applier) checkAllowed(name []byte) (bool, error) {
 		return false, fatalError{fmt.Errorf("the source used %.40q, which Troupe does not support: %s",
 			name, a.advice())}
 	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(controlCommands, info.Name):
-		return false, fatalError{fmt.Errorf("the source sent %.40q, which is not a write command: %s", name, a.advice())}
+		return false,
+			fatalError{fmt.Errorf("the source sent %.40q, which is not a write command: %s", name, a.advice())}
 	}
 	return true, nil
 }

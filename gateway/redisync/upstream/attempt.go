@@ -178,14 +178,16 @@ func (a *attempt) updateLag(s *Status) {
 
 var (
 	errBusy         = errors.New("a check or a switch is already in progress")
-	errTroupeSource = errors.New("the source is a Troupe cluster, whose offsets do not show replication lag; stop its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
+	errTroupeSource = errors.New("the source is a Troupe cluster, whose offsets do not show replication lag; stop " +
+		"its writers, wait until WAIT on the source counts this replica, and then run `troupe import stop`")
 )
 
 // reserve returns the current attempt for a check or a switch. On success, the caller must unlock j.busy.
 func (j *job) reserve() (*attempt, error) {
 	switch a, phase := j.attempt.Load(), j.currentStatus().Phase; {
 	case a == nil || phase != Following:
-		return nil, fmt.Errorf("the cluster is not currently following the source (%s); see `troupe import status`", phase)
+		return nil,
+			fmt.Errorf("the cluster is not currently following the source (%s); see `troupe import status`", phase)
 	case a.isTroupe:
 		return nil, errTroupeSource
 	case !j.busy.TryLock():

@@ -96,7 +96,8 @@ func replicaof(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errClusterPort)
 	case sentinelName.MatchString(s.Name):
 		// Sentinel may remember this address from a Redis server that used it before.
-		im.Log.Warn("refused REPLICAOF from Sentinel; run SENTINEL RESET or SENTINEL REMOVE on that Sentinel", "client", requestedBy)
+		im.Log.Warn("refused REPLICAOF from Sentinel; run SENTINEL RESET or SENTINEL REMOVE on that Sentinel", "client",
+			requestedBy)
 		r.Out.Error(errSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)

@@ -25,7 +25,8 @@ const replyTimeout = 10 * time.Second
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" || u.RawQuery != "" {
-		return nil, errors.New("the source must have the form redis://[[user]:password@]host[:port], or rediss://… for TLS")
+		return nil,
+			errors.New("the source must have the form redis://[[user]:password@]host[:port], or rediss://… for TLS")
 	}
 	if u.Path != "" && u.Path != "/" && u.Path != "/0" {
 		return nil, errors.New("all databases of a source are imported; omit the database number")
@@ -86,7 +87,8 @@ func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &sourceConn{addr: addr, socket: socket, timeout: replyTimeout, stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
+	s := &sourceConn{addr: addr, socket: socket, timeout: replyTimeout,
+		stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
 	s.in = bufio.NewReader(s)
 	hello := []string{"PING"}
 	if o.auth != nil {

@@ -47,7 +47,8 @@ func (im *Importer) announce(before, now *session.Upstream) {
 		return
 	}
 	if before == nil {
-		im.Log.Warn("import started; client writes are refused", "source", now.Address(), "requested_by", now.RequestedBy)
+		im.Log.Warn("import started; client writes are refused", "source", now.Address(), "requested_by",
+			now.RequestedBy)
 		im.events.add("An import from %s started, requested by %s", now.Address(), now.RequestedBy)
 	}
 	if now.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {

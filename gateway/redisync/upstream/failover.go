@@ -154,14 +154,16 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 	defer cancel()
 	timedOut := waitUntil(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
 	if timedOut && connected > 0 && len(known.announcements(began)) == 0 {
-		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels", m.addr)
+		return fmt.Errorf("no Sentinel has confirmed that %s is still the master; try again, or stop the Sentinels",
+			m.addr)
 	}
 	replicas := known.addReplicas(nil)
 	for sentinel, h := range known.announcements(time.Time{}) {
 		m.monitored = true
 		// A Sentinel that has disconnected may have known this master under an address that is not in own.
 		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, own) {
-			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from that server (if both addresses are the same server, stop the Sentinels and switch again)",
+			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
+				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
 				m.addr, sentinel, h.master)
 		}
 	}
@@ -233,10 +235,12 @@ func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bo
 	case info["master_replid"] == id:
 		return !isMaster, nil
 	case isMaster && (info["master_replid2"] == id || !r.attached):
-		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted; import again from the current master", m.addr, r.addr)
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted; import "+
+			"again from the current master", m.addr, r.addr)
 	case info["master_replid2"] == id:
 		other := net.JoinHostPort(info["master_host"], info["master_port"])
-		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s; import again from the current master", m.addr, r.addr, other)
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s; import "+
+			"again from the current master", m.addr, r.addr, other)
 	}
 	return false, nil
 }

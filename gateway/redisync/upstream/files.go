@@ -137,7 +137,9 @@ func (j *job) replaceByUpload() error {
 		}
 		return to.apply(b, boundary{}, b.ends[len(b.ends)-1])
 	}
-	return j.replaceData(j.ctx, []*stagedData{files}, func() error { return readUpload(to, files.replay(), loadRDB, apply) })
+	return j.replaceData(j.ctx, []*stagedData{files}, func() error {
+		return readUpload(to, files.replay(), loadRDB, apply)
+	})
 }
 
 // IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.
@@ -230,7 +232,9 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
-			r.to.job.updateStatus(func(s *Status) { s.Note = "The AOF ends with an incomplete command or transaction, which was skipped." })
+			r.to.job.updateStatus(func(s *Status) {
+				s.Note = "The AOF ends with an incomplete command or transaction, which was skipped."
+			})
 			return nil
 		}
 	}

@@ -127,7 +127,8 @@ func (im *Importer) reconcile() {
 
 // setClusterSetting changes a cluster setting, and returns when all nodes that are up have applied it.
 func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout, errors.New("some nodes are not responding; see `troupe cluster status`"))
+	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
+		errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
 	catalog, ok := im.Server.Cluster.(session.ClusterSettings)
 	if !ok {
@@ -149,7 +150,9 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 // files. requestedBy describes the client.
 func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	d := im.Server.Env.Topology.Load()
-	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
+	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
+		return d.LacksCommand(n, replicaofSpec.Number)
+	}) {
 		return saga.ErrUnsupported
 	}
 	m := session.Upstream{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: requestedBy}
@@ -176,7 +179,8 @@ func (im *Importer) setMaster(master string) error {
 	_ = waitUntil(ctx, func() bool {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
-		return err == nil || m == nil || m.State != session.UpstreamLoading || m.Orphaned(im.Server) || im.Server.Fenced()
+		return err == nil || m == nil || m.State != session.UpstreamLoading || m.Orphaned(im.Server) ||
+			im.Server.Fenced()
 	})
 	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }

@@ -40,7 +40,8 @@ type job struct {
 }
 
 func newJob(im *Importer, m *session.Upstream) *job {
-	j := &job{Importer: im, master: m, done: make(chan struct{}), status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
+	j := &job{Importer: im, master: m, done: make(chan struct{}),
+		status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
 	j.status.Unchanged = m.State != session.UpstreamLoading
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {

@@ -22,7 +22,8 @@ const (
 	noLimit     = math.MaxInt64
 )
 
-var errBacklogLost = errors.New("the source's backlog no longer covers the link's offset (see its repl-backlog-size), so a new full sync is needed")
+var errBacklogLost = errors.New("the source's backlog no longer covers the link's offset (see its " +
+	"repl-backlog-size), so a new full sync is needed")
 
 // masterLink is the replication link to one upstream master.
 type masterLink struct {
@@ -61,7 +62,8 @@ func (l *masterLink) receive() (err error) {
 	}
 	var lost connError
 	if errors.As(err, &lost) {
-		return fmt.Errorf("%w before its snapshot was complete; see the source's log for the reason, which is often a failed background save or its client-output-buffer-limit for replicas", lost)
+		return fmt.Errorf("%w before its snapshot was complete; see the source's log for the reason, which is often "+
+			"a failed background save or its client-output-buffer-limit for replicas", lost)
 	}
 	if err != nil {
 		return err

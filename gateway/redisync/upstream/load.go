@@ -41,7 +41,8 @@ func runBring(t *saga.Tx) {
 // rdbOptions returns the options for decoding a snapshot for this cluster.
 func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards), Shard: env.Slots.Shard, Emit: take}
+	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards),
+		Shard: env.Slots.Shard, Emit: take}
 }
 
 // load adds the keys of a snapshot to the cluster, along with its function libraries if functions is set. It then
@@ -97,7 +98,9 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 	return sum, cmp.Or(context.Cause(ctx), err)
 }
 
-var errOutOfMemory = fatalError{errors.New("the data does not fit within maxmemory; raise it or add nodes, and import again")}
+var errOutOfMemory = fatalError{
+	errors.New("the data does not fit within maxmemory; raise it or add nodes, and import again"),
+}
 
 // hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
@@ -119,7 +122,8 @@ func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) e
 	if why := srv.CheckForwarded(command.Write); why != "" {
 		return classifyError(why)
 	}
-	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
+	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)),
+		ops); err != nil {
 		return classifyError(err)
 	}
 	log := srv.Env.Log

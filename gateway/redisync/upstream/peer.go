@@ -51,10 +51,12 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, q 
 	text, _ := json.Marshal(q) // cannot fail, because all fields are strings
 	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
 	if err != nil && q.What == opSwitch {
-		return Status{}, fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
+		return Status{},
+			fmt.Errorf("the outcome of the switch is unknown, because %w; check `troupe import status`", err)
 	}
 	if err != nil {
-		return Status{}, fmt.Errorf("the import is stalled, because %w (node %d); restart that node, or run `troupe import stop` and start over", err, node)
+		return Status{}, fmt.Errorf("the import is stalled, because %w (node %d); restart that node, or run `troupe "+
+			"import stop` and start over", err, node)
 	}
 	var a peerResponse
 	if err = json.Unmarshal(text, &a); err == nil && a.Error != "" {

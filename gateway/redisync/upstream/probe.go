@@ -168,14 +168,16 @@ func keyDifference(sourceReply, localReply []client.Value, relative bool) string
 func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 	switch p.kind {
 	case probeString:
-		return slices.EqualFunc(sourceReply, localReply, sameReply) || p.offset == 0 && sameHyperLogLog(sourceReply, localReply)
+		return slices.EqualFunc(sourceReply, localReply, sameReply) ||
+			p.offset == 0 && sameHyperLogLog(sourceReply, localReply)
 	case probeSortedSet:
 		return sameReply(sourceReply[0], localReply[0]) && sameScores(sourceReply[1].Elems, localReply[1].Elems)
 	case probeSet, probeHash:
 		page := element(sourceReply[1], 1).Elems
 		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
 	case probeStream:
-		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id", "entries-added") &&
+		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id",
+			"entries-added") &&
 			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b client.Value) bool {
 				return sameFields(a, b, "name", "last-delivered-id", "pending")
 			})
@@ -191,7 +193,8 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 // hasAll reports whether the reply to SMISMEMBER or HMGET confirms every element of a page of SSCAN or HSCAN.
 func (p probe) hasAll(page, found []client.Value) bool {
 	if p.kind == probeSet {
-		return len(found) == len(page) && !slices.ContainsFunc(found, func(v client.Value) bool { return integer(v) != 1 })
+		return len(found) == len(page) &&
+			!slices.ContainsFunc(found, func(v client.Value) bool { return integer(v) != 1 })
 	}
 	for i, v := range found {
 		if 2*i+1 >= len(page) || !sameReply(page[2*i+1], v) {
@@ -238,7 +241,8 @@ func (p probe) streamProbes(sourceReply []client.Value) []probe {
 	all := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
 	for _, g := range sourceReply[1].Elems {
 		if info := fields(g); integer(info["pending"]) > 0 {
-			all = append(all, probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
+			all = append(all,
+				probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
 		}
 	}
 	return all
@@ -257,7 +261,8 @@ func nextID(id string) (string, bool) {
 }
 
 func sameReply(a, b client.Value) bool {
-	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, sameReply)
+	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) &&
+		slices.EqualFunc(a.Elems, b.Elems, sameReply)
 }
 
 // sameScores compares members and scores. It parses the scores, because servers format the same score differently.
@@ -278,7 +283,9 @@ func sameScores(a, b []client.Value) bool {
 // sameFields compares the named fields of two replies. It skips those that the source is too old to have.
 func sameFields(sourceReply, localReply client.Value, names ...string) bool {
 	a, b := fields(sourceReply), fields(localReply)
-	maps.DeleteFunc(a, func(name string, v client.Value) bool { return !slices.Contains(names, name) || sameReply(v, b[name]) })
+	maps.DeleteFunc(a, func(name string, v client.Value) bool {
+		return !slices.Contains(names, name) || sameReply(v, b[name])
+	})
 	return len(a) == 0
 }
 

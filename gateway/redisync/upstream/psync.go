@@ -24,11 +24,14 @@ var noPosition = position{"?", -2}
 
 // noReplication matches the errors of a server that does not support PSYNC or forbids it. Other errors, such as
 // LOADING, NOMASTERLINK or a failed background save, are temporary.
-var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not (supported|allowed)|disabled)`)
+var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not ` +
+	`(supported|allowed)|disabled)`)
 
 // psync connects to a master and requests its stream from a position. If the master cannot resume from there, full is
 // true, and the master sends a snapshot as of the returned position.
-func (o *dialer) psync(ctx context.Context, addr string, from position) (s *sourceConn, at position, full bool, err error) {
+func (o *dialer) psync(
+	ctx context.Context, addr string, from position,
+) (s *sourceConn, at position, full bool, err error) {
 	if s, err = o.dial(ctx, addr); err != nil {
 		return nil, at, false, err
 	}
@@ -42,7 +45,10 @@ func (o *dialer) psync(ctx context.Context, addr string, from position) (s *sour
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if why := reply.Error(""); errors.As(err, &why) && noReplication.MatchString(string(why)) {
 		s.close()
-		return nil, at, false, fatalError{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file", err)}
+		return nil, at, false, fatalError{
+			fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file",
+				err),
+		}
 	}
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && from != noPosition {
 		return s, position{cmp.Or(strings.TrimSpace(id), from.id), from.offset}, false, nil

@@ -123,13 +123,16 @@ func (j *job) checkStaged(parts []*stagedData) error {
 		names := strings.Join(slices.Compact(modules), ", ")
 		j.Log.Warn("module data outside of keys is not imported", "modules", names)
 		j.updateStatus(func(s *Status) {
-			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " + names + "."
+			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " +
+				names + "."
 		})
 	}
 	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
-		j.Log.Warn(`function libraries seem to use the global "server", which Troupe does not support`, "libraries", names)
+		j.Log.Warn(`function libraries seem to use the global "server", which Troupe does not support`, "libraries",
+			names)
 		j.updateStatus(func(s *Status) {
-			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe does not support; use `redis.` instead: " + names + "."
+			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe does not support; use " +
+				"`redis.` instead: " + names + "."
 		})
 	}
 	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)

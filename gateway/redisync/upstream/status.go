@@ -46,13 +46,14 @@ type Status struct {
 
 // Source describes the source, based on its INFO.
 type Source struct {
-	Address             string   `json:"address"`
-	Product             string   `json:"product"` // Redis, Valkey or Troupe
-	Version             string   `json:"version"`
-	Masters             []string `json:"masters"`
-	Keys                int64    `json:"keys"`
-	Memory              int64    `json:"memory"`               // bytes
-	UnsupportedCommands []string `json:"unsupported_commands"` // used by the source's clients but not supported by Troupe
+	Address string   `json:"address"`
+	Product string   `json:"product"` // Redis, Valkey or Troupe
+	Version string   `json:"version"`
+	Masters []string `json:"masters"`
+	Keys    int64    `json:"keys"`
+	Memory  int64    `json:"memory"` // bytes
+	// Used by the source's clients but not supported by Troupe.
+	UnsupportedCommands []string `json:"unsupported_commands"`
 }
 
 // Check is the result of comparing the source with the cluster.
@@ -89,7 +90,8 @@ func (im *Importer) Stats() *stats.Import {
 		}
 	}
 	if st.Phase == Copying && st.Source.Keys > 0 {
-		f.FullSync = &stats.Job{Name: "Import from " + f.Source, Reason: "Requested by an operator", Unit: "keys", Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}
+		f.FullSync = &stats.Job{Name: "Import from " + f.Source, Reason: "Requested by an operator", Unit: "keys",
+			Done: st.Keys, Left: max(st.Source.Keys-st.Keys, 0)}
 	}
 	return f
 }

@@ -55,7 +55,8 @@ func (j *job) switchOver() error {
 	}
 	for shard := range j.Server.Env.Shards {
 		if !hasHeadroom(j.Server, shard) {
-			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or refuse writes right after the switch; raise maxmemory or free some space, and switch again")
+			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or " +
+				"refuse writes right after the switch; raise maxmemory or free some space, and switch again")
 		}
 	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
@@ -70,13 +71,15 @@ func (j *job) switchOver() error {
 	began := time.Now()
 	if err := masters.stopWrites(); err != nil {
 		if unblockErr := masters.each((*sourceMaster).unblockAll); unblockErr != nil {
-			return fmt.Errorf("%v; the source may still be refusing writes, so check its min-replicas-to-write and run CLIENT UNPAUSE on it: %w", err, unblockErr)
+			return fmt.Errorf("%v; the source may still be refusing writes, so check its min-replicas-to-write and "+
+				"run CLIENT UNPAUSE on it: %w", err, unblockErr)
 		}
 		return err
 	}
 	j.stop()
 	if err := j.setClusterSetting(ctx, config.Upstream, ""); err != nil {
-		return fmt.Errorf("the cluster has all the data and the source refuses writes, but the cluster is still read-only; run `troupe import stop` to make it writable: %w", err)
+		return fmt.Errorf("the cluster has all the data and the source refuses writes, but the cluster is still "+
+			"read-only; run `troupe import stop` to make it writable: %w", err)
 	}
 	pause := time.Since(began)
 	note := "The source keeps its keys and refuses writes. To undo that, run CONFIG SET min-replicas-to-write 0 on it."
@@ -115,7 +118,8 @@ func concurrently[T any](all []T, f func(*T) error) error {
 // paused first, so that clients see no errors until the switch is almost certain to succeed.
 func (all sourceMasters) stopWrites() error {
 	for _, step := range []func(*sourceMaster) error{
-		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp, (*sourceMaster).blockReplicas,
+		(*sourceMaster).pause, (*sourceMaster).catchUp, (*sourceMaster).blockWrites, (*sourceMaster).catchUp,
+		(*sourceMaster).blockReplicas,
 	} {
 		if err := all.each(step); err != nil {
 			return err
@@ -141,7 +145,8 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	}
 	for first := time.Now(); ; {
 		began := time.Now()
-		if err := m.catchUp(); err != nil || time.Since(began) < maxCatchUpTime || time.Since(first) > catchUpTimeout/2 {
+		if err := m.catchUp(); err != nil || time.Since(began) < maxCatchUpTime ||
+			time.Since(first) > catchUpTimeout/2 {
 			return err
 		}
 	}
@@ -183,13 +188,15 @@ func (m *sourceMaster) catchUp() error {
 	case err != nil:
 		return err
 	case !master:
-		return fmt.Errorf("%s is a replica, so writes cannot be stopped on it; import again from its master, or stop writes on the master and run `troupe import stop`", m.addr)
+		return fmt.Errorf("%s is a replica, so writes cannot be stopped on it; import again from its master, or stop "+
+			"writes on the master and run `troupe import stop`", m.addr)
 	case at.id != l.id.Load():
 		return errOtherStream
 	default:
 		ctx, cancel := context.WithTimeoutCause(l.ctx, catchUpTimeout, ErrBehind)
 		defer cancel()
-		return cmp.Or(m.verifyLayout(l.layout), waitUntil(ctx, func() bool { return l.offset.Load() >= at.offset }), l.checkNoLoss(), context.Cause(l.ctx))
+		return cmp.Or(m.verifyLayout(l.layout), waitUntil(ctx, func() bool { return l.offset.Load() >= at.offset }),
+			l.checkNoLoss(), context.Cause(l.ctx))
 	}
 }
 
@@ -200,7 +207,8 @@ func (m *sourceMaster) pause() error {
 		return err
 	}
 	if m.savedConfig == nil {
-		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET; stop its writers yourself, and then run `troupe import stop`", m.addr)
+		return fmt.Errorf("%s allows neither CLIENT PAUSE nor CONFIG SET; stop its writers yourself, and then run "+
+			"`troupe import stop`", m.addr)
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func List(dir string) (all []Entry, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if json.Unmarshal(b, &all) != nil || slices.ContainsFunc(all, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
+	if json.Unmarshal(b, &all) != nil ||
+		slices.ContainsFunc(all, func(e Entry) bool { return e.File != filepath.Base(e.File) }) {
 		return nil, fmt.Errorf("%s is not a valid backup index", path)
 	}
 	return all, nil
@@ -89,7 +90,8 @@ func (f *Store) Close() error { return f.fs.Close() }
 
 // Add stores an RDB file as a new backup. It fails unless the whole file can be decoded.
 func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
-	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster, Started: started.UTC().Truncate(time.Millisecond)}
+	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster,
+		Started: started.UTC().Truncate(time.Millisecond)}
 	err := f.writeFile(e.File, func(w io.Writer) error {
 		sum := sha256.New()
 		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{

@@ -54,7 +54,8 @@ func TestReadAllOrNothing(t *testing.T) {
 			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(whole))
 		}
 	}
-	if _, err := dump.Read(bytes.NewReader(written(t, keys("a"), keys("a"))), 16, engine.DefaultConfig()); err == nil || !strings.Contains(err.Error(), "twice") {
+	if _, err := dump.Read(bytes.NewReader(written(t, keys("a"), keys("a"))), 16,
+		engine.DefaultConfig()); err == nil || !strings.Contains(err.Error(), "twice") {
 		t.Errorf("duplicate key: %v", err)
 	}
 }

@@ -14,7 +14,8 @@ func TestCatalogRoundTrip(t *testing.T) {
 	if got, err := DecodeCatalogEntry(e.Encode()); err != nil || !proto.Equal(got, e) {
 		t.Errorf("got %v, %v; want %v", got, err, e)
 	}
-	s := &CatalogSnapshot{Epoch: 3, Scripts: [][]byte{{0xff}}, Members: []*CatalogMember{{Id: []byte{1}, PastIncarnations: []uint64{1, 2}}}}
+	s := &CatalogSnapshot{Epoch: 3, Scripts: [][]byte{{0xff}},
+		Members: []*CatalogMember{{Id: []byte{1}, PastIncarnations: []uint64{1, 2}}}}
 	got, err := DecodeCatalogSnapshot(s.Encode())
 	if err != nil || !proto.Equal(got, s) || !bytes.Equal(got.Encode(), s.Encode()) {
 		t.Errorf("got %v, %v; want %v", got, err, s)

@@ -36,7 +36,9 @@ func draftOf(t *testing.T, table *command.Table, s Stored) (*Users, *Draft) {
 // FuzzStored verifies that any accepted rules survive the round trip through the catalog, so that all nodes see the
 // same user.
 func FuzzStored(f *testing.F) {
-	for _, rules := range []string{"on,>p,~a*,&c,+@string,-get", "%R~*,%W~*,~", "(~a) +get|x),(),&", "~\xff\x85,+get|a\tb", "reset,nopass,+@all"} {
+	for _, rules := range []string{
+		"on,>p,~a*,&c,+@string,-get", "%R~*,%W~*,~", "(~a) +get|x),(),&", "~\xff\x85,+get|a\tb", "reset,nopass,+@all",
+	} {
 		f.Add("u", rules)
 		f.Add("", rules)
 	}
@@ -64,7 +66,8 @@ func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 		t.Error("the older node must be able to change other users, but not this one")
 	}
 	users, _ := draftOf(t, newer, d.Store("secret"))
-	if u := users.Find("u"); u.MayRun(newer.ByFullName([]byte("new")), nil) || !u.MayRun(newer.ByFullName([]byte("get")), nil) {
+	if u := users.Find("u"); u.MayRun(newer.ByFullName([]byte("new")), nil) ||
+		!u.MayRun(newer.ByFullName([]byte("get")), nil) {
 		t.Error(u.Line())
 	}
 	users, err := Read(older, Stored{Text: "1 secret\n0\tdefault on nopass\t+@all only-on-sundays", Superseded: true})

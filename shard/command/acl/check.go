@@ -111,7 +111,8 @@ func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPo
 }
 
 func (s *Selector) mayRun(info *command.Info, args [][]byte) bool {
-	return s.commands.has(info) || info.Flags&command.NoAuth != 0 || len(args) > 1 && s.firstArgs != nil && s.hasFirstArg(info, string(args[1]))
+	return s.commands.has(info) || info.Flags&command.NoAuth != 0 ||
+		len(args) > 1 && s.firstArgs != nil && s.hasFirstArg(info, string(args[1]))
 }
 
 func requiredPermission(a command.KeyAccess) (p permission) {
@@ -131,7 +132,8 @@ func (s *Selector) mayUseKey(key []byte, need permission) bool {
 }
 
 func (s *Selector) mayReadAll() bool {
-	return s.allKeys || slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
+	return s.allKeys ||
+		slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
 }
 
 // mayUseChannel reports whether the selector allows a channel or pattern. A pattern is allowed only if the selector has

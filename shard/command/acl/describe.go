@@ -104,7 +104,8 @@ func closestCategory(categories [][]*command.Info, set *commandSet, base bool) i
 				exceptions++
 			}
 		}
-		if 2*exceptions < len(list) && (best < 0 || exceptions < fewest || exceptions == fewest && len(list) > len(categories[best])) {
+		if 2*exceptions < len(list) &&
+			(best < 0 || exceptions < fewest || exceptions == fewest && len(list) > len(categories[best])) {
 			best, fewest = i, exceptions
 		}
 	}

@@ -15,14 +15,17 @@ type ruleError string
 func (e ruleError) Error() string { return string(e) }
 
 const (
-	errSyntax       ruleError = "Syntax error"
-	errUnknown      ruleError = "Unknown command or category name in ACL"
-	errFirstArg     ruleError = "Allowing first-arg of a subcommand is not supported"
-	errNoPassword   ruleError = "The password you are trying to remove from the user does not exist"
-	errHash         ruleError = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
-	errAfterAllKeys ruleError = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
+	errSyntax     ruleError = "Syntax error"
+	errUnknown    ruleError = "Unknown command or category name in ACL"
+	errFirstArg   ruleError = "Allowing first-arg of a subcommand is not supported"
+	errNoPassword ruleError = "The password you are trying to remove from the user does not exist"
+	errHash       ruleError = "The password hash must be exactly 64 characters and contain only lowercase " +
+		"hexadecimal characters"
+	errAfterAllKeys ruleError = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does " +
+		"not have any effect. " +
 		"Try 'resetkeys' to start with an empty list of patterns"
-	errAfterAllChannels ruleError = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
+	errAfterAllChannels ruleError = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid " +
+		"and does not have any effect. " +
 		"Try 'resetchannels' to start with an empty list of channels"
 )
 
@@ -134,7 +137,9 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 // spaces holds the characters that separate rules, which names and patterns therefore must not contain.
 const spaces = " \t\n\v\f\r\x00"
 
-var permissions = map[string]permission{"": read | write, "%R": read, "%W": write, "%RW": read | write, "%WR": read | write}
+var permissions = map[string]permission{
+	"": read | write, "%R": read, "%W": write, "%RW": read | write, "%WR": read | write,
+}
 
 const errComplexPattern ruleError = "The pattern is too complex"
 
@@ -214,5 +219,7 @@ func (s *Selector) addFirstArg(info *command.Info, arg string) error {
 }
 
 func (s *Selector) hasFirstArg(info *command.Info, arg string) bool {
-	return slices.ContainsFunc(s.firstArgs[info.ID], func(a string) bool { return len(a) == len(arg) && strings.EqualFold(a, arg) })
+	return slices.ContainsFunc(s.firstArgs[info.ID], func(a string) bool {
+		return len(a) == len(arg) && strings.EqualFold(a, arg)
+	})
 }

@@ -104,7 +104,8 @@ func (d *Draft) Set(name string, args []string) error {
 	case tooExpensive(rules):
 		return errTooMany
 	case u.hasUnknownCommands: // the rules for those commands would be lost
-		return errors.New("this user has rules for commands that this node's version does not support; run the command on an upgraded node")
+		return errors.New("this user has rules for commands that this node's version does not support; run the " +
+			"command on an upgraded node")
 	}
 	if rule, err := d.applyRules(u, rules); err != nil {
 		return ruleError("Error in ACL SETUSER modifier '" + rule + "': " + err.Error())

@@ -98,7 +98,8 @@ func keySpecOf(v Value) command.KeySpec {
 	find, _ := v.Get("find_keys")
 	keySpec.Find.ByCount = find.text("type") == "keynum"
 	find, _ = find.Get("spec")
-	keySpec.Find.Last, keySpec.Find.Step, keySpec.Find.Limit = find.field("lastkey"), find.field("keystep"), find.field("limit")
+	keySpec.Find.Last, keySpec.Find.Step, keySpec.Find.Limit =
+		find.field("lastkey"), find.field("keystep"), find.field("limit")
 	keySpec.Find.KeyNum, keySpec.Find.First = find.field("keynumidx"), find.field("firstkey")
 	return keySpec
 }

@@ -33,7 +33,9 @@ func TestRoundTripPrecision(t *testing.T) {
 func TestRangesCover(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		// Avoid the poles and the edges of the map, where the nine cells do not cover the whole shape in Redis either.
-		s := Shape{Center: Point{rapid.Float64Range(-90, 90).Draw(rt, "longitude"), rapid.Float64Range(-60, 60).Draw(rt, "latitude")}}
+		s := Shape{Center: Point{
+			rapid.Float64Range(-90, 90).Draw(rt, "longitude"), rapid.Float64Range(-60, 60).Draw(rt, "latitude"),
+		}}
 		reach := rapid.Float64Range(1, 1_000_000).Draw(rt, "reach")
 		s.Radius = reach
 		if s.Box = rapid.Bool().Draw(rt, "box"); s.Box {
@@ -79,7 +81,9 @@ func TestExtremeInputs(t *testing.T) {
 			t.Errorf("score %g decodes to invalid point %v", a, p)
 		}
 		for _, b := range odd {
-			for _, s := range []Shape{{Center: p, Radius: math.Abs(b)}, {Center: p, Box: true, Width: math.Abs(b), Height: math.Abs(a)}} {
+			for _, s := range []Shape{
+				{Center: p, Radius: math.Abs(b)}, {Center: p, Box: true, Width: math.Abs(b), Height: math.Abs(a)},
+			} {
 				s.Ranges(func(_, _ float64) bool { return true })
 			}
 		}

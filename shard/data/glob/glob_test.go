@@ -106,7 +106,8 @@ func TestBitParallelSearchFindsLeftmostMatch(t *testing.T) {
 		run := strings.Repeat("a", rapid.IntRange(0, 500).Draw(t, "run"))
 		ends := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "?", "[^a]", "[A-B]"}), 1, 4).Draw(t, "ends")
 		segment, n := []byte(ends[0]+run+strings.Join(ends[1:], "")), len(run)+len(ends)
-		s := []byte(strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{run, "a", "b", "B"}), 0, 9).Draw(t, "s"), ""))
+		s := []byte(
+			strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{run, "a", "b", "B"}), 0, 9).Draw(t, "s"), ""))
 		nocase, want := rapid.Bool().Draw(t, "nocase"), -1
 		for i := len(s) - n; i >= 0; i-- {
 			if _, _, ok := matchSegment(segment, s[i:], nocase); ok {
@@ -223,7 +224,8 @@ func oddPatterns() *rapid.Generator[string] {
 func TestMatchAgainstRedisKeys(t *testing.T) {
 	o := redistest.Dial(t, redistest.Start(t))
 	keys := []string{
-		"", "a", "b", "ab", "ba", "abc", "acb", "aab", "A", "Ab", "Z", "-", "^", "]", "[", "\\", "*", "a*", "a-", "[a", "[]", "a]", "_",
+		"", "a", "b", "ab", "ba", "abc", "acb", "aab", "A", "Ab", "Z", "-", "^", "]", "[", "\\", "*", "a*", "a-", "[a",
+		"[]", "a]", "_",
 		"abcabcabc", "aaaaaaaaaa", "\x00", "a\x00", "\x80", "\xff", "\x7f", "\xffa", "b\\*", "c^-]",
 	}
 	for _, k := range keys {
@@ -252,11 +254,13 @@ func TestMatchNoCaseAgainstRedisCommandList(t *testing.T) {
 	o := redistest.Dial(t, redistest.Start(t))
 	o.Send([]string{"COMMAND", "LIST"})
 	names := readStrings(o)
-	gen := rapid.StringMatching(`(\*|\?|[A-Ea-e]|S|[gG][eE]|\[[A-Za-z\-]{1,4}\]|\[\^[A-Ga-g\-]{1,3}\]|\\[sS]|\[\\[gG]\]?){1,5}\*?`)
+	gen := rapid.StringMatching(
+		`(\*|\?|[A-Ea-e]|S|[gG][eE]|\[[A-Za-z\-]{1,4}\]|\[\^[A-Ga-g\-]{1,3}\]|\\[sS]|\[\\[gG]\]?){1,5}\*?`)
 	for seed := range 400 {
 		p := gen.Example(seed)
 		o.Send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
-		if got, want := matching(names, p, true), slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
+		if got, want :=
+			matching(names, p, true), slices.Sorted(slices.Values(readStrings(o))); !slices.Equal(got, want) {
 			t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 		}
 	}
@@ -288,7 +292,9 @@ func FuzzMatch(f *testing.F) {
 }
 
 func BenchmarkMatch(b *testing.B) {
-	for _, c := range [][2]string{{"user:*", "user:1234567"}, {"*:12[0-9]*", "user:1234567"}, {"*foo*", "user:1234567890123"}} {
+	for _, c := range [][2]string{
+		{"user:*", "user:1234567"}, {"*:12[0-9]*", "user:1234567"}, {"*foo*", "user:1234567890123"},
+	} {
 		p, s := []byte(c[0]), []byte(c[1])
 		b.Run(c[0], func(b *testing.B) {
 			b.ReportAllocs()

@@ -19,7 +19,8 @@ func TestModel(t *testing.T) {
 			value := uint8(rapid.SampledFrom([]int{1, 1, 2, 3, 32, 33, 51}).Draw(rt, "value"))
 			changed, err := e.Set(index, value)
 			if err != nil || changed != (model.Values[index] < value) {
-				rt.Fatalf("Set(%d, %d) with old value %d: changed %t, error %v", index, value, model.Values[index], changed, err)
+				rt.Fatalf("Set(%d, %d) with old value %d: changed %t, error %v",
+					index, value, model.Values[index], changed, err)
 			}
 			model.Values[index] = max(model.Values[index], value)
 		}
@@ -72,7 +73,8 @@ func TestCorruptSketch(t *testing.T) {
 		Describe(h)
 		e := Edit{Bytes: h, SparseLimit: 3000}
 		for range 20 {
-			_, _ = e.Set(rapid.IntRange(0, registers-1).Draw(rt, "index"), uint8(rapid.IntRange(1, maxCount).Draw(rt, "value")))
+			_, _ = e.Set(rapid.IntRange(0, registers-1).Draw(rt, "index"),
+				uint8(rapid.IntRange(1, maxCount).Draw(rt, "value")))
 		}
 		if !bytes.Equal(h, prev) {
 			rt.Fatal("Edit modified the caller's bytes")

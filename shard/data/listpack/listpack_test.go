@@ -18,7 +18,8 @@ import (
 func texts() *rapid.Generator[string] {
 	long := func(n int) *rapid.Generator[string] {
 		return rapid.Custom(func(t *rapid.T) string {
-			return strings.Repeat(rapid.SampledFrom([]string{"x", "1"}).Draw(t, "fill"), n+rapid.IntRange(-2, 2).Draw(t, "off"))
+			return strings.Repeat(rapid.SampledFrom([]string{"x", "1"}).Draw(t, "fill"),
+				n+rapid.IntRange(-2, 2).Draw(t, "off"))
 		})
 	}
 	return rapid.OneOf(
@@ -80,8 +81,10 @@ func TestEncodingBounds(t *testing.T) {
 		text      string
 		enc, back int
 	}{
-		{"0", 1, 1}, {"127", 1, 1}, {"128", 2, 1}, {"-1", 2, 1}, {"4095", 2, 1}, {"4096", 3, 1}, {"-4096", 2, 1}, {"-4097", 3, 1},
-		{"32767", 3, 1}, {"32768", 4, 1}, {"8388607", 4, 1}, {"8388608", 5, 1}, {"2147483647", 5, 1}, {"2147483648", 9, 1},
+		{"0", 1, 1}, {"127", 1, 1}, {"128", 2, 1}, {"-1", 2, 1}, {"4095", 2, 1}, {"4096", 3, 1}, {"-4096", 2, 1},
+		{"-4097", 3, 1},
+		{"32767", 3, 1}, {"32768", 4, 1}, {"8388607", 4, 1}, {"8388608", 5, 1}, {"2147483647", 5, 1},
+		{"2147483648", 9, 1},
 		{"9223372036854775808", 20, 1}, {"01", 3, 1}, {"-0", 3, 1},
 		{strings.Repeat("a", 63), 64, 1}, {strings.Repeat("a", 64), 66, 1}, {strings.Repeat("a", 125), 127, 1},
 		{strings.Repeat("a", 126), 128, 2}, {strings.Repeat("a", 4095), 4097, 2}, {strings.Repeat("a", 4096), 4101, 2},
@@ -106,7 +109,8 @@ func TestValue(t *testing.T) {
 	}{{"12", true}, {"-9223372036854775808", true}, {"", false}, {"012", false}, {"abc", false}} {
 		v := build(c.stored)[headerLen:]
 		got := ValueAt(v)
-		if got.IsInt() != c.isInt || got.Len() != len(c.stored) || !got.Equal([]byte(c.stored)) || got.Equal([]byte("0"+c.stored)) {
+		if got.IsInt() != c.isInt || got.Len() != len(c.stored) || !got.Equal([]byte(c.stored)) ||
+			got.Equal([]byte("0"+c.stored)) {
 			t.Errorf("%q: %+v", c.stored, got)
 		}
 	}

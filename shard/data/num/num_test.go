@@ -92,8 +92,10 @@ func TestParseFloat(t *testing.T) {
 		t.Errorf("-0 lost its sign: %v, %v", v, ok)
 	}
 	for _, s := range []string{
-		"", " 1", "1 ", "\t1", "nan", "-NaN", "nan(1)", "infi", "in", ".", "+", "-", "+-1", "1e", "1e+", "e1", "0x", "0x.", "0x1p",
-		"1_000", "0x_1p0", "1,5", "1.5.", "1\x00", "abc", "1e400", "-1e400", "1e-400", strings.Repeat("9", 400), "0b1", "0o7", "1f",
+		"", " 1", "1 ", "\t1", "nan", "-NaN", "nan(1)", "infi", "in", ".", "+", "-", "+-1", "1e", "1e+", "e1", "0x",
+		"0x.", "0x1p",
+		"1_000", "0x_1p0", "1,5", "1.5.", "1\x00", "abc", "1e400", "-1e400", "1e-400", strings.Repeat("9", 400), "0b1",
+		"0o7", "1f",
 		"1e99999999999999999999", "1e-99999999999999999999", "0x1p99999",
 	} {
 		if got, ok := ParseFloat([]byte(s)); ok {
@@ -118,13 +120,16 @@ func TestAppendFloats(t *testing.T) {
 		{1 << 62, "4.6116860184273879e+18", "4611686018427387904", "4611686018427387904"},
 		{1 << 63, "9.2233720368547758e+18", "9.2233720368547758e+18", "9223372036854775808"},
 		{1e-5, "1.0000000000000001e-05", "1.0000000000000001e-05", "0.00001"},
-		{1e100, "1e+100", "1e+100", "10000000000000000159028911097599180468360808563945281389781327557747838772170381060813469985856815104"},
+		{1e100, "1e+100", "1e+100",
+			"10000000000000000159028911097599180468360808563945281389781327557747838772170381060813469985856815104"},
 		{1e-300, "1e-300", "1e-300", "0"},
 		{-1e-300, "-1e-300", "-1e-300", "0"},
 		{math.Inf(1), "inf", "inf", "inf"},
 		{math.Inf(-1), "-inf", "-inf", "-inf"},
 	} {
-		got := [3]string{string(AppendFloat17(nil, c.v)), string(AppendDouble(nil, c.v)), string(AppendHuman([]byte("x"), c.v))}
+		got := [3]string{
+			string(AppendFloat17(nil, c.v)), string(AppendDouble(nil, c.v)), string(AppendHuman([]byte("x"), c.v)),
+		}
 		if want := [3]string{c.reply, c.stored, "x" + c.humane}; got != want {
 			t.Errorf("%v: got %q, want %q", c.v, got, want)
 		}
@@ -214,7 +219,9 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 		return m&(rapid.Uint64().Draw(t, "mask")|rapid.SampledFrom([]uint64{0, 1, ^uint64(0)}).Draw(t, "keep")) | topBit
 	})
 	longs := rapid.Custom(func(t *rapid.T) LongDouble {
-		return LongDouble{mant: mants.Draw(t, "m"), exp: -rapid.IntRange(0, 140).Draw(t, "places"), neg: rapid.Bool().Draw(t, "neg")}
+		return LongDouble{
+			mant: mants.Draw(t, "m"), exp: -rapid.IntRange(0, 140).Draw(t, "places"), neg: rapid.Bool().Draw(t, "neg"),
+		}
 	})
 	asBig := func(v LongDouble) *big.Float {
 		f := new(big.Float).SetUint64(v.mant)
@@ -234,7 +241,8 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 			t.Errorf("%v + %v is formatted as %s, want %s", a, b, got, text)
 		}
 		var q LongDouble
-		hi, lo, den := a.mant>>rapid.IntRange(0, 64).Draw(t, "hi"), rapid.Uint64Min(1).Draw(t, "lo"), b.mant>>rapid.IntRange(0, 63).Draw(t, "den")
+		hi, lo, den := a.mant>>rapid.IntRange(0, 64).Draw(t, "hi"), rapid.Uint64Min(1).Draw(t, "lo"),
+			b.mant>>rapid.IntRange(0, 63).Draw(t, "den")
 		q.setQuotient(hi, lo, den)
 		n := new(big.Int).SetUint64(hi)
 		n.Add(n.Lsh(n, 64), new(big.Int).SetUint64(lo))

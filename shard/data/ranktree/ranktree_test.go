@@ -234,7 +234,8 @@ func checkNodes(t *rapid.T, tree *Tree) {
 			child := n.children[i]
 			got := walk(child, depth+1)
 			if int(n.counts[i]) != got || n.scores[i] != child.scores[0] || n.refs[i] != child.refs[0] {
-				t.Fatalf("child %d has %d elements and its parent records %d, or the parent's copy of its smallest key is stale", i, got, n.counts[i])
+				t.Fatalf("child %d has %d elements and its parent records %d, or the parent's copy of its smallest "+
+					"key is stale", i, got, n.counts[i])
 			}
 			sum += got
 		}
@@ -246,7 +247,8 @@ func checkNodes(t *rapid.T, tree *Tree) {
 		return sum
 	}
 	if got := walk(tree.root, 0); got != tree.length || prev.next != nil || mem != tree.mem {
-		t.Fatalf("counted %d elements and the tree records %d; counted %d bytes and the tree records %d", got, tree.length, mem, tree.mem)
+		t.Fatalf("counted %d elements and the tree records %d; counted %d bytes and the tree records %d",
+			got, tree.length, mem, tree.mem)
 	}
 }
 
@@ -284,7 +286,8 @@ func TestSeekMember(t *testing.T) {
 				t.Fatalf("RankMember(%s, %v) = %d, want %d", c.member, c.after, got, c.want)
 			}
 			it := tree.SeekMember([]byte(c.member), c.after)
-			if it.Valid() != (c.want < n) || it.Valid() && string(tb.Member(it.Ref())) != fmt.Sprintf("%06d", c.want*2) {
+			if it.Valid() != (c.want < n) ||
+				it.Valid() && string(tb.Member(it.Ref())) != fmt.Sprintf("%06d", c.want*2) {
 				t.Fatalf("SeekMember(%s, %v) is wrong", c.member, c.after)
 			}
 		}

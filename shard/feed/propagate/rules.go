@@ -159,5 +159,7 @@ func afterLoad(c *call) {
 func streamOf(c *call) *stream.Stream { return c.ks.Object(c.record()).(*stream.Stream) }
 
 func delivered(c *call) {
-	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) { c.Add(feed.Plain, c.key.DB, name, args...) })
+	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) {
+		c.Add(feed.Plain, c.key.DB, name, args...)
+	})
 }

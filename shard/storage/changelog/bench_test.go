@@ -15,7 +15,8 @@ import (
 func BenchmarkLog(b *testing.B) {
 	const keys = 1000
 	for _, kind := range []struct{ name, line string }{
-		{"SET", "SET key:%d " + value}, {"GET", "GET key:%d"}, {"INCR", "INCR counter:%d"}, {"HSET", "HSET hash:%d field " + value}, {"RPUSH", "RPUSH list:%d x"},
+		{"SET", "SET key:%d " + value}, {"GET", "GET key:%d"}, {"INCR", "INCR counter:%d"},
+		{"HSET", "HSET hash:%d field " + value}, {"RPUSH", "RPUSH list:%d x"},
 	} {
 		for _, logged := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/log=%v", kind.name, logged), func(b *testing.B) {

@@ -84,7 +84,9 @@ func TestRecordsAreDeliveredWhole(t *testing.T) {
 		if i == 50 {
 			size = 2 * chunkBytes
 		}
-		l.append([]Part{{Shard: 1, Epoch: 1}, {Shard: 2, Epoch: 1 + uint64(i/60), Operations: slices.Repeat([]byte{byte(i)}, size)}})
+		l.append([]Part{
+			{Shard: 1, Epoch: 1}, {Shard: 2, Epoch: 1 + uint64(i/60), Operations: slices.Repeat([]byte{byte(i)}, size)},
+		})
 		if i%7 == 0 {
 			l.Flush()
 		}
@@ -98,7 +100,8 @@ func TestRecordsAreDeliveredWhole(t *testing.T) {
 			if n%2 == 1 {
 				want.Shard, want.Epoch, want.Seq = 2, 1+uint64(i/60), uint64(i%60+1)
 			}
-			if !reflect.DeepEqual(*p, want) || n%2 == 1 && (p.Operations[0] != byte(i) || p.Operations[len(p.Operations)-1] != byte(i)) {
+			if !reflect.DeepEqual(*p, want) ||
+				n%2 == 1 && (p.Operations[0] != byte(i) || p.Operations[len(p.Operations)-1] != byte(i)) {
 				t.Errorf("unexpected part %d: shard %d, epoch %d, sequence number %d", n, p.Shard, p.Epoch, p.Seq)
 			}
 			n++

@@ -121,7 +121,8 @@ func TestReloadLogsReencodedValues(t *testing.T) {
 	other := newFixture(t)
 	other.after("HSET", "h", "a", "1")
 	reloaded := r.Engine.KS.NewReplacement(1)
-	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Drain()); err != nil {
+	if err := keyspace.NewImport(reloaded,
+		shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Drain()); err != nil {
 		t.Fatal(err)
 	}
 	if !r.Engine.Reload(reloaded) {

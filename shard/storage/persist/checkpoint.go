@@ -34,7 +34,8 @@ type checkpointMeta struct {
 
 func (a *checkpointMeta) encode() (b []byte) {
 	for _, n := range []uint64{
-		uint64(a.Shard), uint64(a.First), uint64(a.Slots), a.Seed, a.Epoch, uint64(a.Time), a.Position, a.LogNeededFrom, uint64(a.Keys),
+		uint64(a.Shard), uint64(a.First), uint64(a.Slots), a.Seed, a.Epoch, uint64(a.Time), a.Position, a.LogNeededFrom,
+		uint64(a.Keys),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
@@ -71,7 +72,9 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 
 // checkpoint writes a checkpoint of a shard to a temporary file. It takes effect only when it is published. The error
 // is shard.ErrGone if the shard is not on this node.
-func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount func() uint64) (a checkpointMeta, size int64, err error) {
+func (s *Store) checkpoint(
+	ctx context.Context, h *shard.Handle, commandCount func() uint64,
+) (a checkpointMeta, size int64, err error) {
 	name := tempName(h.Index)
 	f, err := s.o.FS.Create(name)
 	if err != nil {
@@ -145,7 +148,9 @@ func (w *checkpointFile) write(body []byte) error {
 }
 
 // writeShard writes a snapshot of the shard.
-func (w *checkpointFile) writeShard(ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions) (a checkpointMeta, err error) {
+func (w *checkpointFile) writeShard(
+	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions,
+) (a checkpointMeta, err error) {
 	a.Shard = h.Index
 	h.Call(func(e *engine.Engine) {
 		a.First, a.Slots, a.Seed = e.KS.Params()

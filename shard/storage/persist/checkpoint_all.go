@@ -93,7 +93,9 @@ func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, c
 	return nil
 }
 
-func (s *Store) checkpointAll(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) (bytes int64, keys int, err error) {
+func (s *Store) checkpointAll(
+	ctx context.Context, shards []*shard.Handle, commandCount func() uint64,
+) (bytes int64, keys int, err error) {
 	all := false                    // every shard has a checkpoint from this round
 	failed := s.syncer.syncFailed() // checked before rotating, so that the last segment is newer than the failure
 	needed, err := s.rotate()

@@ -57,7 +57,8 @@ func TestDamage(t *testing.T) {
 			if name == "identity" {
 				continue
 			}
-			if !errors.Is(err, persist.ErrCorrupt) && !errors.Is(err, persist.ErrNewer) || !strings.Contains(err.Error(), name) {
+			if !errors.Is(err, persist.ErrCorrupt) && !errors.Is(err, persist.ErrNewer) ||
+				!strings.Contains(err.Error(), name) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
@@ -73,7 +74,8 @@ func TestDamage(t *testing.T) {
 		if err := damaged.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := persist.Open(n.options(damaged)); !errors.Is(err, persist.ErrCorrupt) && name != "identity" && name != newest {
+		if _, _, err := persist.Open(n.options(damaged)); !errors.Is(err, persist.ErrCorrupt) && name != "identity" &&
+			name != newest {
 			t.Errorf("without %s: %v", name, err)
 		}
 	}
@@ -108,7 +110,8 @@ func TestFullDisk(t *testing.T) {
 			n.Log.Flush()
 		}
 		if !n.store.Full() || n.Log.Committed() != committed {
-			t.Fatalf("Full() = %v and the commit position is %d, want true and %d", n.store.Full(), n.Log.Committed(), committed)
+			t.Fatalf("Full() = %v and the commit position is %d, want true and %d",
+				n.store.Full(), n.Log.Committed(), committed)
 		}
 		n.fs.SetFail(nil)
 		await(t, "the log to be committed", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
@@ -177,8 +180,10 @@ func failSync(t *testing.T, dropped bool) {
 	}
 	n.Log.Flush()
 	await(t, "the sync failure", n.store.Full)
-	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != committed || !n.store.CheckpointDue(100, 1<<30) {
-		t.Errorf("Sync() = %v, committed up to %d of %d, CheckpointDue = %v", err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
+	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != committed ||
+		!n.store.CheckpointDue(100, 1<<30) {
+		t.Errorf("Sync() = %v, committed up to %d of %d, CheckpointDue = %v",
+			err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
 	}
 	if dropped {
 		dropEnd(n.fs)
@@ -196,7 +201,9 @@ func failSync(t *testing.T, dropped bool) {
 		}
 	}
 	n.Log.Flush()
-	await(t, "the log to be committed again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
+	await(t, "the log to be committed again", func() bool {
+		return n.Log.Committed() == n.Log.Last() && !n.store.Full()
+	})
 	n.committed = n.Log.Last()
 	old := n.store
 	n.fs = n.fs.AfterPowerLoss(1)

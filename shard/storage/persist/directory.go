@@ -12,7 +12,8 @@ import (
 // The functions in this file operate on an operating system directory that no Store has open.
 
 // storeFileName matches the names of all files that a Store creates.
-var storeFileName = regexp.MustCompile(`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
+var storeFileName = regexp.MustCompile(
+	`^(LOCK|identity|[0-9a-f]{16}\.log|\d{4}(-[0-9a-f]{16}\.checkpoint)?)(\.new|\.damaged)?$`)
 
 // Created returns when a Store was first opened in dir. ok is false if that has never happened.
 func Created(dir string) (at time.Time, ok bool) {
@@ -41,7 +42,8 @@ func HasUnrelatedFiles(dir string) bool {
 func ReleaseReserved(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if info, statErr := e.Info(); statErr == nil && storeFileName.MatchString(e.Name()) && filepath.Ext(e.Name()) == ".log" {
+		if info, statErr := e.Info(); statErr == nil && storeFileName.MatchString(e.Name()) &&
+			filepath.Ext(e.Name()) == ".log" {
 			err = errors.Join(err, os.Truncate(filepath.Join(dir, e.Name()), info.Size()))
 		}
 	}

@@ -16,7 +16,9 @@ import (
 // FuzzOpen gives Open and Repair files that have valid frames with arbitrary contents.
 func FuzzOpen(f *testing.F) {
 	log, records := changelog.New(), [][]byte{}
-	log.AddReader(func(_ *changelog.Reader, b []byte, _ uint64) { records = append(records, append([]byte(nil), b...)) })
+	log.AddReader(func(_ *changelog.Reader, b []byte, _ uint64) {
+		records = append(records, append([]byte(nil), b...))
+	})
 	h := enginetest.New(f, shard.Commands(), func(o *engine.Options) { o.Changes, o.Closed = log.Shard(0), true })
 	h.Engine.Open(1)
 	for i := range 20 {
@@ -43,7 +45,9 @@ func FuzzOpen(f *testing.F) {
 			fs.SetFile(checkpointName(int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...))%20000), 0), b)
 		}
 		for range 2 {
-			store, found, err := Open(Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler)})
+			store, found, err := Open(Options{
+				FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
+			})
 			if err == nil {
 				for _, s := range found.Shards {
 					s.KS.Close()

@@ -208,13 +208,15 @@ func (l *loader) readLog(found *Restored) error {
 	}
 	for n, s := range l.shards {
 		if s.logNeededFrom < l.end || len(l.segments) == 0 {
-			return fmt.Errorf("the log is %w: records from position %d, which %s needs, are missing", ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
+			return fmt.Errorf("the log is %w: records from position %d, which %s needs, are missing",
+				ErrCorrupt, s.logNeededFrom, checkpointName(n, s.position))
 		}
 		r.Install(n, s.Data, s.epoch, s.position)
 	}
 	for i, g := range l.segments {
 		if g.start != l.end {
-			return fmt.Errorf("%s is %w: the log has a gap before this segment, starting at position %d", g.name(), ErrCorrupt, l.end)
+			return fmt.Errorf("%s is %w: the log has a gap before this segment, starting at position %d",
+				g.name(), ErrCorrupt, l.end)
 		}
 		intact, err := l.readSegment(r, &l.segments[i])
 		if err != nil {
@@ -229,7 +231,8 @@ func (l *loader) readLog(found *Restored) error {
 	}
 	for n, s := range l.shards {
 		if s.position > l.end {
-			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint", checkpointName(n, s.position), ErrCorrupt, l.end)
+			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint",
+				checkpointName(n, s.position), ErrCorrupt, l.end)
 		}
 	}
 	state, err := r.Finish()
@@ -298,7 +301,8 @@ func (l *loader) truncateTail(i int) error {
 			return err2
 		}
 		if err == nil && !isTornWrite(rest, l.end) {
-			return corrupt(l.segments[i].name(), l.segments[i].size, "unreadable record in a part of the log that had been synced")
+			return corrupt(l.segments[i].name(), l.segments[i].size,
+				"unreadable record in a part of the log that had been synced")
 		}
 		l.truncated += int64(len(rest))
 	}

@@ -45,7 +45,8 @@ type records struct {
 }
 
 func (n *node) options(fs vfs.FS) persist.Options {
-	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Always, SegmentSize: 20_000}
+	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
+		Policy: persist.Always, SegmentSize: 20_000}
 }
 
 // start starts the node from the contents of its disk.

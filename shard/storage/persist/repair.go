@@ -35,7 +35,9 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 		return nil, err
 	}
 	l := &loader{o: Options{FS: fs}}
-	if err := l.find(slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, tempSuffix) })); err != nil {
+	if err := l.find(slices.DeleteFunc(names, func(n string) bool {
+		return strings.HasSuffix(n, tempSuffix)
+	})); err != nil {
 		return nil, err
 	}
 	for n, position := range l.checkpoints { // iteration order does not matter
@@ -88,7 +90,8 @@ func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	}
 	body := uint64(binary.LittleEndian.Uint32(b))
 	f.end, f.durable = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
-	if f.end < last || f.end > last+maxPositionJump || sequential && f.end == last || body > uint64(len(b)-frameHeaderSize) {
+	if f.end < last || f.end > last+maxPositionJump || sequential && f.end == last ||
+		body > uint64(len(b)-frameHeaderSize) {
 		return f, 0
 	}
 	size = frameHeaderSize + int(body)
@@ -185,7 +188,10 @@ func (r *repair) log(segments []segment) error {
 		}
 		if truncated || g.start != end {
 			truncated = true
-			r.found = append(r.found, Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of the log", len(b))})
+			r.found = append(r.found, Damage{
+				g.name(), fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
+					"the log", len(b)),
+			})
 			if !r.dryRun {
 				if err := r.fs.Rename(g.name(), g.name()+damagedSuffix); err != nil {
 					return err
@@ -198,7 +204,8 @@ func (r *repair) log(segments []segment) error {
 			continue
 		}
 		truncated = true
-		r.found = append(r.found, Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-good, good)})
+		r.found = append(r.found,
+			Damage{g.name(), fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-good, good)})
 		if err := r.truncate(g, b[:good], end); err != nil {
 			return err
 		}

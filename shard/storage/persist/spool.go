@@ -98,7 +98,8 @@ func (s *Spool) startFile(number int) error {
 	if err != nil {
 		return err
 	}
-	s.files, s.last, s.dirSynced, s.frames, s.durable, s.size = append(s.files, f), number, false, 0, 0, int64(magicBytes)
+	s.files, s.last, s.dirSynced, s.frames, s.durable, s.size =
+		append(s.files, f), number, false, 0, 0, int64(magicBytes)
 	_, err = f.Write([]byte(spoolMagic))
 	return err
 }

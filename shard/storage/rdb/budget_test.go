@@ -75,7 +75,8 @@ func TestOneBudgetPerValue(t *testing.T) {
 		limit int64
 		want  error
 	}{
-		"string":              {append(appendNumbers([]byte{typeString, special | textLZF}, uint64(len(packed)), 2*limit), packed...), limit, ErrTooLarge},
+		"string": {append(appendNumbers([]byte{typeString, special | textLZF}, uint64(len(packed)),
+			2*limit), packed...), limit, ErrTooLarge},
 		"list":                {collection(typeList, 1), limit, ErrTooLarge},
 		"set":                 {collection(typeSet, 1), limit, ErrTooLarge},
 		"hash":                {collection(typeHash, 2), limit, ErrTooLarge},
@@ -88,14 +89,16 @@ func TestOneBudgetPerValue(t *testing.T) {
 		"stream within limit": {craftStream(10, 100, long[:100]), limit, nil},
 	} {
 		cfg := engine.DefaultConfig()
-		err := ReadPayload(AppendFooter(slices.Clone(c.value)), &keyspace.Entry{}, cfg, c.limit, false, func(ops []byte) []byte { return ops })
+		err := ReadPayload(AppendFooter(slices.Clone(c.value)), &keyspace.Entry{}, cfg, c.limit, false,
+			func(ops []byte) []byte { return ops })
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s as a payload: got %v, want %v", name, err, c.want)
 		}
 		if c.want == errExpansion { // ordinary commands can create such a value, so a snapshot of it must load
 			c.want = nil
 		}
-		if _, err = readFile("REDIS0004"+string(c.value[:1])+"\x01k"+string(c.value[1:])+"\xff", c.limit); !errors.Is(err, c.want) {
+		if _, err = readFile("REDIS0004"+string(c.value[:1])+"\x01k"+string(c.value[1:])+"\xff",
+			c.limit); !errors.Is(err, c.want) {
 			t.Errorf("%s in a file: got %v, want %v", name, err, c.want)
 		}
 	}
@@ -116,7 +119,8 @@ func TestStreamEntryNeedsFields(t *testing.T) {
 }
 
 func TestModuleAuxDataIsSkippedAndReported(t *testing.T) {
-	const module = "\xf7\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00" + "\x02\x02" + "\x01\x05" + "\x03abcd" + "\x04abcdefgh" + "\x05\x01x" + "\x00"
+	const module = "\xf7\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00" + "\x02\x02" + "\x01\x05" + "\x03abcd" +
+		"\x04abcdefgh" + "\x05\x01x" + "\x00"
 	sum, err := readFile("REDIS0004"+module+"\x00\x01k\x01v"+module+"\xff", 0)
 	if err != nil || sum.Keys != 1 || !slices.Equal(sum.SkippedModules, []string{"vectorset"}) {
 		t.Errorf("got %+v, %v", sum, err)

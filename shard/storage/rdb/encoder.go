@@ -142,7 +142,8 @@ func (e *Encoder) More(dst []byte, remaining *Cursor, limit int) (out []byte, mo
 	arena, done := remaining.ks.Arena, false
 	for !done && len(dst) < end {
 		e.refs = e.refs[:0]
-		remaining.pos, done = object.Table().Scan(arena, remaining.ks.Hasher(), remaining.pos, scanBatch, func(r data.Ref) { e.refs = append(e.refs, r) })
+		remaining.pos, done = object.Table().Scan(arena, remaining.ks.Hasher(), remaining.pos, scanBatch,
+			func(r data.Ref) { e.refs = append(e.refs, r) })
 		for _, r := range e.refs {
 			dst = e.Element(dst, object.Kind(), arena.Key(r), arena.Val(r))
 		}

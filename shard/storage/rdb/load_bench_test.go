@@ -51,7 +51,8 @@ func BenchmarkLoad(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		s, err := rdb.Read(f, rdb.Options{Config: engine.DefaultConfig(), Now: 1, Shards: shards, Shard: func(in uint16) int { return int(in) * shards / slot.Count },
+		s, err := rdb.Read(f, rdb.Options{Config: engine.DefaultConfig(), Now: 1, Shards: shards,
+			Shard: func(in uint16) int { return int(in) * shards / slot.Count },
 			Emit: func(i int, ops []byte) ([]byte, error) {
 				jobs[i%workers] <- job{i, ops}
 				select {

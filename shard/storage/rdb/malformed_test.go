@@ -19,10 +19,11 @@ import (
 // restorePayload stores the value of a DUMP payload in ks under the name "key".
 func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
 	var parts [][]byte
-	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, cfg.MaxMemory, false, func(ops []byte) []byte {
-		parts = append(parts, ops)
-		return nil
-	})
+	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, cfg.MaxMemory, false,
+		func(ops []byte) []byte {
+			parts = append(parts, ops)
+			return nil
+		})
 	if err != nil {
 		return err
 	}
@@ -39,50 +40,53 @@ func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) e
 // malformedValues maps the description of a defect or an unsupported feature to a value that has it. Each value starts
 // with its type byte.
 var malformedValues = map[string]string{
-	"string of 2^60 bytes":                "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
-	"string longer than the input":        "\x00\x80\x3f\xff\xff\xffabc",
-	"corrupt compressed string":           "\x00\xc3\x04\x14\x01ab\xff",
-	"oversized compressed string":         "\x00\xc3\x04\x80\x3f\xff\xff\xff\x01ab\xff",
-	"back-reference before the start":     "\x00\xc3\x03\x05\x00a\x20",
-	"unknown string encoding":             "\x00\xc7",
-	"length with prefix 0x82":             "\x00\x82",
-	"set of 2^60 elements":                "\x02\x81\x10\x00\x00\x00\x00\x00\x00\x00\x01a",
-	"list of 2^60 nodes":                  "\x12\x81\x10\x00\x00\x00\x00\x00\x00\x00\x02\x08",
-	"unknown list node kind":              "\x12\x01\x03\x01a",
-	"empty set":                           "\x02\x00",
-	"empty listpack":                      "\x10\x07\x07\x00\x00\x00\x00\x00\xff",
-	"duplicate member":                    "\x02\x02\x01a\x01a",
-	"duplicate integer":                   "\x02\x02\xc0\x01\xc0\x01",
-	"duplicate field":                     "\x04\x02\x01a\x01b\x01a\x01c",
-	"duplicate field in a listpack":       "\x10\x12\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x81f\x02\x01\x01\xff",
-	"field without a value":               "\x10\x0a\x0a\x00\x00\x00\x01\x00\x81f\x02\xff",
-	"listpack with a wrong length":        "\x10\x11\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x01\x01\x02\x01\xff",
-	"listpack with a corrupt entry":       "\x10\x11\x11\x00\x00\x00\x04\x00\x9ff\x02\x81v\x02\x01\x01\x02\x01\xff",
-	"ziplist with a corrupt entry":        "\x0d\x0f\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x3fa\x00\xff",
-	"ziplist with a wrong tail offset":    "\x0a\x0e\x0e\x00\x00\x00\x0b\x00\x00\x00\x01\x00\x00\x01a\xff",
-	"ziplist with a wrong count":          "\x0a\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x01a\xff",
-	"ziplist with a wrong length":         "\x0a\x11\x11\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x01a\x04\x01b\xff",
-	"zipmap with a wrong count":           "\x09\x07\x02\x01a\x01\x00b\xff",
-	"empty plain node":                    "\x12\x01\x01\x00",
-	"zipmap with a wrong length":          "\x09\x05\x01\x09a\x01\xff",
-	"NaN score":                           "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f",
-	"NaN score in the old format":         "\x03\x01\x01a\xfd",
-	"non-numeric score":                   "\x03\x01\x01a\x03abc",
-	"unsorted intset":                     "\x0b\x0c\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00",
-	"trailing bytes":                      "\x00\x01ab",
-	"truncated stream":                    "\x0f\x01",
-	"stream node without an ID":           "\x0f\x01\x01a\x01b\x00\x00\x00\x00",
-	"stream with a wrong entry count":     "\x0f\x00\x05\x01\x01\x00",
-	"stream node that is not a listpack":  "\x0f\x01\x10aaaaaaaaaaaaaaaa\x01b\x01\x01\x01\x00",
-	"pending entry without a consumer":    "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x01aaaaaaaaaaaaaaaabbbbbbbb\x01\x00",
-	"consumer entry unknown to its group": "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x01\x01caaaaaaaa\x01bbbbbbbbbbbbbbbb",
-	"duplicate group":                     "\x0f\x00\x00\x01\x01\x02\x01g\x00\x00\x00\x00\x01g\x00\x00\x00\x00",
-	"duplicate consumer":                  "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x02\x01caaaaaaaa\x00\x01caaaaaaaa\x00",
-	"negative entries-added counter":      "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00",
-	"unknown type":                        "\x63\x01",
-	"a module":                            "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
-	"hash whose fields expire":            "\x16\x01\x05\x01a\x01b",
-	"field without its expiry":            "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
+	"string of 2^60 bytes":               "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
+	"string longer than the input":       "\x00\x80\x3f\xff\xff\xffabc",
+	"corrupt compressed string":          "\x00\xc3\x04\x14\x01ab\xff",
+	"oversized compressed string":        "\x00\xc3\x04\x80\x3f\xff\xff\xff\x01ab\xff",
+	"back-reference before the start":    "\x00\xc3\x03\x05\x00a\x20",
+	"unknown string encoding":            "\x00\xc7",
+	"length with prefix 0x82":            "\x00\x82",
+	"set of 2^60 elements":               "\x02\x81\x10\x00\x00\x00\x00\x00\x00\x00\x01a",
+	"list of 2^60 nodes":                 "\x12\x81\x10\x00\x00\x00\x00\x00\x00\x00\x02\x08",
+	"unknown list node kind":             "\x12\x01\x03\x01a",
+	"empty set":                          "\x02\x00",
+	"empty listpack":                     "\x10\x07\x07\x00\x00\x00\x00\x00\xff",
+	"duplicate member":                   "\x02\x02\x01a\x01a",
+	"duplicate integer":                  "\x02\x02\xc0\x01\xc0\x01",
+	"duplicate field":                    "\x04\x02\x01a\x01b\x01a\x01c",
+	"duplicate field in a listpack":      "\x10\x12\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x81f\x02\x01\x01\xff",
+	"field without a value":              "\x10\x0a\x0a\x00\x00\x00\x01\x00\x81f\x02\xff",
+	"listpack with a wrong length":       "\x10\x11\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x01\x01\x02\x01\xff",
+	"listpack with a corrupt entry":      "\x10\x11\x11\x00\x00\x00\x04\x00\x9ff\x02\x81v\x02\x01\x01\x02\x01\xff",
+	"ziplist with a corrupt entry":       "\x0d\x0f\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x3fa\x00\xff",
+	"ziplist with a wrong tail offset":   "\x0a\x0e\x0e\x00\x00\x00\x0b\x00\x00\x00\x01\x00\x00\x01a\xff",
+	"ziplist with a wrong count":         "\x0a\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x01a\xff",
+	"ziplist with a wrong length":        "\x0a\x11\x11\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x01a\x04\x01b\xff",
+	"zipmap with a wrong count":          "\x09\x07\x02\x01a\x01\x00b\xff",
+	"empty plain node":                   "\x12\x01\x01\x00",
+	"zipmap with a wrong length":         "\x09\x05\x01\x09a\x01\xff",
+	"NaN score":                          "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f",
+	"NaN score in the old format":        "\x03\x01\x01a\xfd",
+	"non-numeric score":                  "\x03\x01\x01a\x03abc",
+	"unsorted intset":                    "\x0b\x0c\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00",
+	"trailing bytes":                     "\x00\x01ab",
+	"truncated stream":                   "\x0f\x01",
+	"stream node without an ID":          "\x0f\x01\x01a\x01b\x00\x00\x00\x00",
+	"stream with a wrong entry count":    "\x0f\x00\x05\x01\x01\x00",
+	"stream node that is not a listpack": "\x0f\x01\x10aaaaaaaaaaaaaaaa\x01b\x01\x01\x01\x00",
+	"pending entry without a consumer":   "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x01aaaaaaaaaaaaaaaabbbbbbbb\x01\x00",
+	"consumer entry unknown to its group": "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x01\x01caaaaaaaa\x01bbbbbbbbb" +
+		"bbbbbbb",
+	"duplicate group": "\x0f\x00\x00\x01\x01\x02\x01g\x00\x00\x00\x00\x01g\x00\x00\x00\x00",
+	"duplicate consumer": "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x02\x01caaaaaaaa\x00\x01caaaaa" +
+		"aaa\x00",
+	"negative entries-added counter": "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff" +
+		"\xff\x00",
+	"unknown type":             "\x63\x01",
+	"a module":                 "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
+	"hash whose fields expire": "\x16\x01\x05\x01a\x01b",
+	"field without its expiry": "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
 }
 
 func TestMalformedPayloads(t *testing.T) {
@@ -95,7 +99,8 @@ func TestMalformedPayloads(t *testing.T) {
 			t.Errorf("%s: not rejected cleanly: %v", what, err)
 		}
 		t.Logf("%s: %v", what, err)
-		if unsupported := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
+		if unsupported := strings.HasPrefix(what, "a module") ||
+			strings.HasSuffix(what, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -107,13 +112,14 @@ func TestMemoryBoundedByInput(t *testing.T) {
 	slowtest.Skip(t)
 	read := func(in io.Reader, limit int) error {
 		emitted := 0
-		_, err := rdb.Read(in, rdb.Options{Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
-			Emit: func(_ int, ops []byte) ([]byte, error) {
-				if emitted += len(ops); emitted > limit {
-					return nil, io.ErrShortBuffer
-				}
-				return ops, nil
-			}})
+		_, err := rdb.Read(in,
+			rdb.Options{Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
+				Emit: func(_ int, ops []byte) ([]byte, error) {
+					if emitted += len(ops); emitted > limit {
+						return nil, io.ErrShortBuffer
+					}
+					return ops, nil
+				}})
 		return err
 	}
 	var before, after runtime.MemStats
@@ -123,7 +129,8 @@ func TestMemoryBoundedByInput(t *testing.T) {
 			t.Errorf("%s: accepted", what)
 		}
 	}
-	if err := read(io.MultiReader(strings.NewReader("REDIS0010\x02\x01k\x81\x0f\xff\xff\xff\xff\xff\xff\xff"), zeros{}), 10<<20); err != io.ErrShortBuffer {
+	if err := read(io.MultiReader(strings.NewReader("REDIS0010\x02\x01k\x81\x0f\xff\xff\xff\xff\xff\xff\xff"), zeros{}),
+		10<<20); err != io.ErrShortBuffer {
 		t.Errorf("endless input: %v", err)
 	}
 	runtime.ReadMemStats(&after)
@@ -145,7 +152,8 @@ func FuzzPayload(f *testing.F) {
 		f.Add([]byte(value))
 	}
 	h := enginetest.New(f, shard.Commands())
-	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2", "SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b"} {
+	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2",
+		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b"} {
 		h.Do(line)
 		key := strings.Fields(line)[1]
 		value, _ := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record(key))
@@ -171,7 +179,8 @@ func FuzzPayload(f *testing.F) {
 
 func FuzzFile(f *testing.F) {
 	h := enginetest.New(f, shard.Commands())
-	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2", "SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "EXPIRE z 100"} {
+	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2",
+		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "EXPIRE z 100"} {
 		h.Do(line)
 	}
 	f.Add(save(f, h.Engine.KS, &rdb.Encoder{Access: true}, 100))

@@ -35,13 +35,16 @@ func hasFooter(payload []byte) bool {
 //
 // The error wraps ErrTooLarge if the value needs more than limit bytes of memory. A limit of 0 allows any size.
 func ReadPayload(
-	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, validated bool, emit func(ops []byte) (next []byte),
+	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, validated bool,
+	emit func(ops []byte) (next []byte),
 ) error {
 	end := len(payload) - footerBytes
 	if !validated && (end < 1 || !hasFooter(payload)) {
 		return ErrFooter
 	}
-	d := decoder{source: source{buf: payload[:end]}, valueBuilder: valueBuilder{Entry: *key, cfg: cfg, strict: !validated}}
+	d := decoder{
+		source: source{buf: payload[:end]}, valueBuilder: valueBuilder{Entry: *key, cfg: cfg, strict: !validated},
+	}
 	d.budget = budget{limit: limit, atomic: true}
 	d.valkey = binary.LittleEndian.Uint16(payload[end:]) >= firstValkey
 	d.flush = func() {

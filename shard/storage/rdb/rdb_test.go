@@ -100,8 +100,10 @@ func seedCommands(now int64) (all []seedCommand) {
 	at := func(seconds int64) string { return fmt.Sprint(now + 1000*seconds) }
 	do := func(words ...string) { all = append(all, seedCommand{0, words}) }
 	long := strings.Repeat("abcdefgh 0123456789 ", 20000)
-	texts := []string{"", "a", "7", "-129", "40000", "-70000", "9223372036854775807", "007", "12345678901", "-2147483649", "0.5", "127", "4095",
-		"-8388608", long[:20], long[:21], long[:63], long[:64], long[:4095], long[:4096], long[:16383], long[:16384], long, strings.Repeat(long, 6)}
+	texts := []string{"", "a", "7", "-129", "40000", "-70000", "9223372036854775807", "007", "12345678901",
+		"-2147483649", "0.5", "127", "4095",
+		"-8388608", long[:20], long[:21], long[:63], long[:64], long[:4095], long[:4096], long[:16383], long[:16384],
+		long, strings.Repeat(long, 6)}
 	for i, val := range texts {
 		do("SET", fmt.Sprintf("string:%d", i), val)
 	}
@@ -143,7 +145,8 @@ func seedCommands(now int64) (all []seedCommand) {
 	do("XGROUP", "CREATE", "empty stream", "g", "$", "MKSTREAM")
 	do("ZADD", "scores", "inf", "a", "-inf", "b", "1e300", "c", "-0.1", "d", "1e-5", "e", "17", "f", "0", "g")
 	do("PEXPIREAT", "scores", at(1000))
-	all = append(all, seedCommand{3, []string{"SET", "12", "v", "PXAT", at(50)}}, seedCommand{15, []string{"SADD", "s", "a", "b"}})
+	all = append(all, seedCommand{3, []string{"SET", "12", "v", "PXAT", at(50)}},
+		seedCommand{15, []string{"SADD", "s", "a", "b"}})
 	return all
 }
 

@@ -87,7 +87,9 @@ func TestRedisReadsTroupeFiles(t *testing.T) {
 // that Troupe has.
 func TestTroupeReadsRedisFiles(t *testing.T) {
 	slowtest.Skip(t)
-	for _, options := range [][]string{{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"}} {
+	for _, options := range [][]string{
+		{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"},
+	} {
 		c, dir := startRedis(t, nil, options...)
 		h := enginetest.New(t, shard.Commands())
 		h.Now = time.Now().UnixMilli()

@@ -29,7 +29,8 @@ func TestStreamFormatVersions(t *testing.T) {
 	}
 	want := h.Do("XINFO STREAM key FULL")
 	for kind, text := range map[byte]string{15: older, 19: string(value), 21: newer} {
-		if err := restorePayload(h.Engine.KS, rdb.AppendFooter(append([]byte{kind}, text[1:]...)), h.Config); err != nil {
+		if err := restorePayload(h.Engine.KS, rdb.AppendFooter(append([]byte{kind}, text[1:]...)),
+			h.Config); err != nil {
 			t.Errorf("type %d: %v", kind, err)
 		}
 		if got := h.Do("XINFO STREAM key FULL"); got != want {

@@ -108,7 +108,8 @@ func (o *valueBuilder) add(name, val []byte) error {
 func (o *valueBuilder) addSmall(name, val []byte) bool {
 	switch o.kind {
 	case keyspace.Hash:
-		if o.n > o.cfg.HashMaxEntries || max(len(name), len(val)) > o.cfg.HashMaxValue || !o.pack.Fits(len(name)+len(val)) {
+		if o.n > o.cfg.HashMaxEntries || max(len(name), len(val)) > o.cfg.HashMaxValue ||
+			!o.pack.Fits(len(name)+len(val)) {
 			return false
 		}
 		o.pack = o.pack.Append(name).Append(val)

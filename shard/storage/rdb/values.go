@@ -22,8 +22,10 @@ var kinds = map[byte]struct {
 	typeList: {kind: keyspace.List}, typeSet: {kind: keyspace.Set}, typeHash: {kind: keyspace.Hash},
 	typeOldSortedSet: {kind: keyspace.SortedSet}, typeSortedSet: {kind: keyspace.SortedSet},
 
-	typeHashZipmap: {keyspace.Hash, formZipmap}, typeHashZiplist: {keyspace.Hash, formZiplist}, typeHashListpack: {keyspace.Hash, formListpack},
-	typeListZiplist: {keyspace.List, formZiplist}, typeListZiplists: {keyspace.List, formZiplist}, typeListNodes: {keyspace.List, formListpack},
+	typeHashZipmap: {keyspace.Hash, formZipmap}, typeHashZiplist: {keyspace.Hash, formZiplist},
+	typeHashListpack: {keyspace.Hash, formListpack},
+	typeListZiplist:  {keyspace.List, formZiplist}, typeListZiplists: {keyspace.List, formZiplist},
+	typeListNodes:   {keyspace.List, formListpack},
 	typeZSetZiplist: {keyspace.SortedSet, formZiplist}, typeZSetListpack: {keyspace.SortedSet, formListpack},
 	typeSetIntset: {kind: keyspace.Set}, typeSetListpack: {keyspace.Set, formListpack},
 }

@@ -12,12 +12,14 @@ import (
 func TestLargeCommitIsNotAppliedInline(t *testing.T) {
 	for _, size := range []int{maxInlineCommitBytes, maxInlineCommitBytes + 1} {
 		r, id := New(nil, true), changelog.Saga{ID: 1, Attempt: 1}
-		prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil, []changelog.Part{{Epoch: 1, Operations: make([]byte, size)}})
+		prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil,
+			[]changelog.Part{{Epoch: 1, Operations: make([]byte, size)}})
 		if err := r.Apply(prepared, uint64(len(prepared))); err != nil {
 			t.Fatal(err)
 		}
 		commit := changelog.AppendSaga(nil, changelog.Committed, id, nil, nil)
-		if done, err := r.TryApplyInline(commit, uint64(len(prepared)+len(commit))); err != nil || done != (size <= maxInlineCommitBytes) {
+		if done, err := r.TryApplyInline(commit, uint64(len(prepared)+len(commit))); err != nil ||
+			done != (size <= maxInlineCommitBytes) {
 			t.Errorf("%d bytes: done = %v, error %v", size, done, err)
 		}
 		r.Close()
@@ -30,7 +32,8 @@ func TestCommitAfterItsShardHasLeft(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		r, id, log := New(nil, partial), changelog.Saga{ID: 1, Attempt: 1}, changelog.New()
 		log.AddReader(func(_ *changelog.Reader, records []byte, end uint64) {
-			prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil, []changelog.Part{{Shard: 3, Epoch: 1, Operations: []byte{1}}})
+			prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil,
+				[]changelog.Part{{Shard: 3, Epoch: 1, Operations: []byte{1}}})
 			all := changelog.AppendSaga(append(prepared, records...), changelog.Committed, id, nil, nil)
 			if err := r.Apply(all, uint64(len(all))); err != nil {
 				t.Errorf("partial %v: %v", partial, err)
@@ -57,7 +60,8 @@ func TestExpiredOutcomesAreNotRecovered(t *testing.T) {
 	for id := range uint64(1000) {
 		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}
-	needed, concurrent, later := changelog.Saga{ID: 7, Attempt: 1}, changelog.Saga{ID: 1000, Attempt: 1}, changelog.Saga{ID: 1001, Attempt: 1}
+	needed, concurrent, later :=
+		changelog.Saga{ID: 7, Attempt: 1}, changelog.Saga{ID: 1000, Attempt: 1}, changelog.Saga{ID: 1001, Attempt: 1}
 	log.ExpireOutcomes(func() []changelog.Saga {
 		log.RewriteCommit(concurrent) // commits just after the list was built
 		return []changelog.Saga{needed}

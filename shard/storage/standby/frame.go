@@ -25,7 +25,8 @@ const (
 )
 
 // headerFields is the number of header fields for each kind of frame.
-var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4, frameExpireOutcomes: 1, frameDigest: 4, frameSagas: 1, frameLocal: 1}
+var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4,
+	frameExpireOutcomes: 1, frameDigest: 4, frameSagas: 1, frameLocal: 1}
 
 const (
 	numberBytes = 8
@@ -55,7 +56,8 @@ type frame struct {
 }
 
 func parse(b []byte) (f frame, err error) {
-	if len(b) == 0 || int(b[0]) >= len(headerFields) || headerFields[b[0]] == 0 || len(b) < 1+numberBytes*headerFields[b[0]] {
+	if len(b) == 0 || int(b[0]) >= len(headerFields) || headerFields[b[0]] == 0 ||
+		len(b) < 1+numberBytes*headerFields[b[0]] {
 		return f, errFrame
 	}
 	f.kind, f.body = b[0], b[1:]

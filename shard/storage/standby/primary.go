@@ -44,14 +44,15 @@ func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Li
 			return err
 		}
 		var buf []byte
-		err := h.Snapshot(ctx, shard.SnapshotOptions{CommandCount: commandCount, PauseFactor: fullSyncPauseFactor, Write: func(ops []byte) error {
-			buf = AppendSnapshotData(buf[:0], h.Index, ops)
-			return to.Send(buf)
-		}, OnConsistent: func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
-			if done = at.LogNeededFrom >= from; done {
-				to.Enqueue(SnapshotEndFrame(h.Index, e, finalOps, at.Position))
-			}
-		}})
+		err := h.Snapshot(ctx, shard.SnapshotOptions{CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
+			Write: func(ops []byte) error {
+				buf = AppendSnapshotData(buf[:0], h.Index, ops)
+				return to.Send(buf)
+			}, OnConsistent: func(e *engine.Engine, finalOps []byte, at shard.SnapshotPoint) {
+				if done = at.LogNeededFrom >= from; done {
+					to.Enqueue(SnapshotEndFrame(h.Index, e, finalOps, at.Position))
+				}
+			}})
 		if err != nil {
 			return err
 		}
@@ -72,7 +73,8 @@ func AppendSnapshotData(to []byte, n int, ops []byte) []byte {
 // SnapshotEndFrame returns the frame with the last operations of a snapshot, which make it consistent at the given log
 // position.
 func SnapshotEndFrame(n int, e *engine.Engine, ops []byte, position uint64) []byte {
-	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), e.Epoch(), uint64(e.KS.Now()), position), ops...)
+	return append(appendHeader(make([]byte, 0, MaxHeaderSize+len(ops)), frameSnapshotEnd, uint64(n), e.Epoch(),
+		uint64(e.KS.Now()), position), ops...)
 }
 
 // DigestFrame returns a frame that makes a standby compare one slot with its current state in shard n.

@@ -85,7 +85,8 @@ func (s *Standby) beginSaving() (frame []byte, err error) {
 			s.err = s.replay.DoAndWait(n, func() {
 				d.Finish()
 				s.saving = &saveState{n, epoch, d, keyspace.NewSnapshotScan(d.KS, nil)}
-				frame = append(appendHeader(appendHeader(nil, frameLocal, 0), frameSnapshotBegin, uint64(n)), encodeParams(d.KS.Params())...)
+				frame = append(appendHeader(appendHeader(nil, frameLocal, 0), frameSnapshotBegin, uint64(n)),
+					encodeParams(d.KS.Params())...)
 			})
 			break
 		}
@@ -147,7 +148,8 @@ func (l *Loader) Apply(b []byte) error {
 		if l.pastLimit = f.n[0] > l.until; l.pastLimit {
 			f.body, f.n[0] = f.body[:uint64(len(f.body))-min(f.n[0]-l.until, uint64(len(f.body)))], l.until
 		}
-	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) && l.s.snapshots[snapshotKey{int(f.n[0]), local}] == nil:
+	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) &&
+		l.s.snapshots[snapshotKey{int(f.n[0]), local}] == nil:
 		return nil // the snapshot's start was removed, so the shard was saved again later
 	}
 	return l.s.applyFrame(&f, local)

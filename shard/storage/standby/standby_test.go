@@ -132,7 +132,8 @@ func TestStandby(t *testing.T) {
 		}
 		n.DecideAll(false)
 		for i, c := range n.Clients {
-			if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" || all.Shards[i].Epoch != c.Engine.Epoch() {
+			if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" ||
+				all.Shards[i].Epoch != c.Engine.Epoch() {
 				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, all.Shards[i].Epoch, d)
 			}
 		}
@@ -148,8 +149,10 @@ func TestDigest(t *testing.T) {
 	digest := func() uint64 { return h.Engine.KS.Digest(int(slot.Of([]byte("{k}")))) }
 	seen := map[uint64]string{digest(): "nothing"}
 	for _, line := range []string{
-		"SET {k}s 1", "SET {k}s a", "APPEND {k}s b", "EXPIRE {k}s 100", "HSET {k}h a 1", "HSET {k}h b 2 c 3 d 4", "HSET {k}h b 3", "RPUSH {k}l a b c d e f",
-		"LSET {k}l 3 x", "LREM {k}l 1 x", "SADD {k}t a b c d", "SREM {k}t a", "ZADD {k}z 1 a 2 b 3 c", "ZINCRBY {k}z 1 a", "XADD {k}x 1-1 a b", "XADD {k}x 1-2 a c",
+		"SET {k}s 1", "SET {k}s a", "APPEND {k}s b", "EXPIRE {k}s 100", "HSET {k}h a 1", "HSET {k}h b 2 c 3 d 4",
+		"HSET {k}h b 3", "RPUSH {k}l a b c d e f",
+		"LSET {k}l 3 x", "LREM {k}l 1 x", "SADD {k}t a b c d", "SREM {k}t a", "ZADD {k}z 1 a 2 b 3 c",
+		"ZINCRBY {k}z 1 a", "XADD {k}x 1-1 a b", "XADD {k}x 1-2 a c",
 		"XGROUP CREATE {k}x g 0", "SELECT 1",
 	} {
 		h.Do(line)

@@ -20,7 +20,8 @@ var bitfieldSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatBitmap,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Read or written, depending on the operations"},
+		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}, Notes: "Read or written, depending on the operations"},
 	},
 	Route: command.RouteSingle,
 	Args: []command.Arg{
@@ -67,10 +68,11 @@ var bitfieldRoSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "encoding_offset", Type: command.ArgBlock, Token: "GET", Optional: true, Multiple: true, MultipleToken: true, Args: []command.Arg{
-			{Name: "encoding", Type: command.ArgString},
-			{Name: "offset", Type: command.ArgInteger},
-		}},
+		{Name: "encoding_offset", Type: command.ArgBlock, Token: "GET", Optional: true, Multiple: true,
+			MultipleToken: true, Args: []command.Arg{
+				{Name: "encoding", Type: command.ArgString},
+				{Name: "offset", Type: command.ArgInteger},
+			}},
 	},
 }
 

@@ -24,9 +24,10 @@ const (
 	errBitOffset reply.Error = "ERR bit offset is not an integer or out of range"
 	errBitValue  reply.Error = "ERR bit is not an integer or out of range"
 	errBitArg    reply.Error = "ERR The bit argument must be 1 or 0."
-	errFieldType reply.Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
-	errOverflow  reply.Error = "ERR Invalid OVERFLOW type specified"
-	errOnlyGet   reply.Error = "ERR BITFIELD_RO only supports the GET subcommand"
+	errFieldType reply.Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported " +
+		"but i64 is."
+	errOverflow reply.Error = "ERR Invalid OVERFLOW type specified"
+	errOnlyGet  reply.Error = "ERR BITFIELD_RO only supports the GET subcommand"
 )
 
 // offset parses a bit offset. If width is not 0, it also accepts "#n", which means n*width. On failure it writes the

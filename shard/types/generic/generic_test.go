@@ -20,25 +20,31 @@ import (
 
 func newHarness(t testing.TB) *enginetest.Harness {
 	makers := keyspace.Makers{
-		keyspace.List: list.Maker(), keyspace.Set: set.Maker(), keyspace.SortedSet: zset.Maker(), keyspace.Hash: hash.Maker(),
+		keyspace.List: list.Maker(), keyspace.Set: set.Maker(), keyspace.SortedSet: zset.Maker(),
+		keyspace.Hash: hash.Maker(),
 	}
-	return enginetest.New(t, slices.Concat(generic.Commands(&makers), str.Commands, list.Commands, set.Commands, zset.Commands, hash.Commands))
+	return enginetest.New(t, slices.Concat(generic.Commands(&makers), str.Commands, list.Commands, set.Commands,
+		zset.Commands, hash.Commands))
 }
 
 func TestExpire(t *testing.T) {
 	h := newHarness(t)
 	for _, s := range [][2]string{
 		{"EXPIRE k 10", ":0"}, {"SET k v", "+OK"}, {"TTL k", ":-1"}, {"TTL none", ":-2"}, {"PEXPIRETIME k", ":-1"},
-		{"EXPIRE k 10 XX", ":0"}, {"EXPIRE k 10 GT", ":0"}, {"EXPIRE k 10 LT", ":1"}, {"EXPIRE k 10 LT", ":0"}, {"EXPIRE k 9 GT", ":0"},
-		{"EXPIRE k 20 NX", ":0"}, {"EXPIRE k 20 XX GT", ":1"}, {"TTL k", ":20"}, {"PTTL k", ":20000"}, {"EXPIRETIME k", ":1700000020"},
+		{"EXPIRE k 10 XX", ":0"}, {"EXPIRE k 10 GT", ":0"}, {"EXPIRE k 10 LT", ":1"}, {"EXPIRE k 10 LT", ":0"},
+		{"EXPIRE k 9 GT", ":0"},
+		{"EXPIRE k 20 NX", ":0"}, {"EXPIRE k 20 XX GT", ":1"}, {"TTL k", ":20"}, {"PTTL k", ":20000"},
+		{"EXPIRETIME k", ":1700000020"},
 		{"EXPIRE k 10 NX GT", "-ERR NX and XX, GT or LT options at the same time are not compatible"},
 		{"EXPIRE k 10 GT LT", "-ERR GT and LT options at the same time are not compatible"},
-		{"EXPIRE k x FOO", "-ERR Unsupported option FOO"}, {"EXPIRE k x NX XX", "-ERR NX and XX, GT or LT options at the same time are not compatible"},
+		{"EXPIRE k x FOO", "-ERR Unsupported option FOO"},
+		{"EXPIRE k x NX XX", "-ERR NX and XX, GT or LT options at the same time are not compatible"},
 		{"EXPIRE k x", "-ERR value is not an integer or out of range"},
 		{"EXPIRE k 9223372036854775807", "-ERR invalid expire time in 'expire' command"},
 		{"EXPIRE k -9223372036854775808", "-ERR invalid expire time in 'expire' command"},
 		{"PEXPIRE k 9223372036854775807", "-ERR invalid expire time in 'pexpire' command"},
-		{"PEXPIREAT k 9223372036854775807", ":1"}, {"EXPIRETIME k", ":9223372036854776"}, {"PEXPIRETIME k", ":9223372036854775807"},
+		{"PEXPIREAT k 9223372036854775807", ":1"}, {"EXPIRETIME k", ":9223372036854776"},
+		{"PEXPIRETIME k", ":9223372036854775807"},
 		{"PERSIST k", ":1"}, {"PERSIST k", ":0"}, {"PERSIST none", ":0"}, {"PEXPIRE k 1499", ":1"}, {"TTL k", ":1"},
 		{"PEXPIRE k 1500", ":1"}, {"TTL k", ":2"}, {"EXPIREAT k 1", ":1"}, {"TYPE k", "+none"}, {"SET k v", "+OK"},
 		{"PEXPIRE k -9223372036854775808", ":1"}, {"TYPE k", "+none"},
@@ -75,10 +81,14 @@ func TestObject(t *testing.T) {
 		{"SET k 12", "+OK"}, {"OBJECT ENCODING k", "$3 int"}, {"OBJECT REFCOUNT k", ":2147483647"},
 		{"SET k 10000", "+OK"}, {"OBJECT REFCOUNT k", ":1"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
 		{"APPEND k d", ":4"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
-		{"SET k " + long, "+OK"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k " + long[:44], "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
-		{"OBJECT ENCODING l", "$9 quicklist"}, {"OBJECT ENCODING none", "$-1"}, {"OBJECT IDLETIME k", ":0"}, {"OBJECT REFCOUNT none", "$-1"},
-		{"OBJECT FREQ k", "-ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."},
-		{"MEMORY USAGE k SAMPLES -1", "-ERR syntax error"}, {"MEMORY USAGE k SAMPLES", "-ERR syntax error"}, {"MEMORY USAGE none", "$-1"},
+		{"SET k " + long, "+OK"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k " + long[:44], "+OK"},
+		{"OBJECT ENCODING k", "$6 embstr"},
+		{"OBJECT ENCODING l", "$9 quicklist"}, {"OBJECT ENCODING none", "$-1"}, {"OBJECT IDLETIME k", ":0"},
+		{"OBJECT REFCOUNT none", "$-1"},
+		{"OBJECT FREQ k", "-ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note " +
+			"that when switching between policies at runtime LRU and LFU data will take some time to adjust."},
+		{"MEMORY USAGE k SAMPLES -1", "-ERR syntax error"}, {"MEMORY USAGE k SAMPLES", "-ERR syntax error"},
+		{"MEMORY USAGE none", "$-1"},
 	} {
 		h.Expect(s[0], s[1])
 	}
@@ -90,7 +100,8 @@ func TestObject(t *testing.T) {
 	h.Expect("OBJECT IDLETIME k", ":0")
 	small, large := h.Do("MEMORY USAGE k"), 0
 	h.DoArgs("SET", "k", strings.Repeat("x", 100000))
-	if _, err := fmt.Sscanf(h.Do("MEMORY USAGE k SAMPLES 0"), ":%d", &large); err != nil || large < 100000 || small == fmt.Sprint(":", large) {
+	if _, err := fmt.Sscanf(h.Do("MEMORY USAGE k SAMPLES 0"), ":%d", &large); err != nil || large < 100000 ||
+		small == fmt.Sprint(":", large) {
 		t.Errorf("MEMORY USAGE was %s for a small value and %d for a large one", small, large)
 	}
 }
@@ -108,7 +119,8 @@ func TestObjectUnderLFU(t *testing.T) {
 	if got := h.Do("OBJECT FREQ k"); got == ":5" || got == ":0" {
 		t.Errorf("OBJECT FREQ is %s after 50 accesses", got)
 	}
-	h.Expect("OBJECT IDLETIME k", "-ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
+	h.Expect("OBJECT IDLETIME k", "-ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that "+
+		"when switching between policies at runtime LRU and LFU data will take some time to adjust.")
 }
 
 // fill creates a value of each type with n elements and returns the keys, which are named after the types.
@@ -127,7 +139,8 @@ func fill(h *enginetest.Harness, n int) (keys []string) {
 
 // content describes a key's value, type, encoding and expiry.
 func content(h *enginetest.Harness, key string) string {
-	read := map[string]string{"+string": "GET %s", "+list": "LRANGE %s 0 -1", "+set": "SMEMBERS %s", "+zset": "ZRANGE %s 0 -1 WITHSCORES", "+hash": "HGETALL %s"}
+	read := map[string]string{"+string": "GET %s", "+list": "LRANGE %s 0 -1", "+set": "SMEMBERS %s",
+		"+zset": "ZRANGE %s 0 -1 WITHSCORES", "+hash": "HGETALL %s"}
 	kind := h.Do("TYPE " + key)
 	fields := strings.Fields(h.Do(fmt.Sprintf(read[kind], key)))
 	if kind == "+set" || kind == "+hash" { // these types are unordered

@@ -8,10 +8,14 @@ import (
 
 // Specs of the MEMORY subcommands that apply to a whole node. The gateway implements them.
 var (
-	MemoryDoctorSpec      = memoryNodeSpec("doctor", 386, "Reports memory problems on this node", "nondeterministic_output", "request_policy:all_shards", "response_policy:special")
-	MemoryMallocStatsSpec = memoryNodeSpec("malloc-stats", 387, "Returns allocator statistics", "nondeterministic_output", "request_policy:all_shards", "response_policy:special")
-	MemoryPurgeSpec       = memoryNodeSpec("purge", 388, "Releases unused memory to the operating system", "request_policy:all_shards", "response_policy:all_succeeded")
-	MemoryStatsSpec       = memoryNodeSpec("stats", 389, "Returns a breakdown of this node's memory usage", "nondeterministic_output", "request_policy:all_shards", "response_policy:special")
+	MemoryDoctorSpec = memoryNodeSpec("doctor", 386, "Reports memory problems on this node",
+		"nondeterministic_output", "request_policy:all_shards", "response_policy:special")
+	MemoryMallocStatsSpec = memoryNodeSpec("malloc-stats", 387, "Returns allocator statistics",
+		"nondeterministic_output", "request_policy:all_shards", "response_policy:special")
+	MemoryPurgeSpec = memoryNodeSpec("purge", 388, "Releases unused memory to the operating system",
+		"request_policy:all_shards", "response_policy:all_succeeded")
+	MemoryStatsSpec = memoryNodeSpec("stats", 389, "Returns a breakdown of this node's memory usage",
+		"nondeterministic_output", "request_policy:all_shards", "response_policy:special")
 )
 
 func memoryNodeSpec(name string, number uint16, summary string, tips ...string) command.Spec {

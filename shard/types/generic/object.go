@@ -122,9 +122,11 @@ var ObjectHelpSpec = command.Spec{
 
 const (
 	errLFU   reply.Error = "ERR An LFU maxmemory policy is selected, idle time not tracked. " + policySwitchNote
-	errNoLFU reply.Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " + policySwitchNote
+	errNoLFU reply.Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
+		policySwitchNote
 
-	policySwitchNote = "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+	policySwitchNote = "Please note that when switching between policies at runtime LRU and LFU data will take some " +
+		"time to adjust."
 )
 
 // maxEmbedded is the length in bytes of the longest string that Redis stores with the embstr encoding.
@@ -194,7 +196,8 @@ func objectRefcount(c *engine.Ctx) {
 
 // Refcount returns what OBJECT REFCOUNT reports for a key's record.
 func Refcount(c *engine.Ctx, r data.Ref) int64 {
-	if shares := c.Cfg.MaxMemory == 0 || !c.Cfg.Policy.UsesAccessClock(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
+	if shares := c.Cfg.MaxMemory == 0 ||
+		!c.Cfg.Policy.UsesAccessClock(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
 		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {
 			return sharedRefcount
 		}

@@ -42,7 +42,8 @@ func boolToInt(is bool) int64 {
 
 // ~rename <key> <new name> [NX] performs a complete RENAME when both keys are on this shard, by moving the value
 // itself. The caller must have locked both keys.
-var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic, command.RW|command.Access|command.Delete)
+var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic,
+	command.RW|command.Access|command.Delete)
 
 func stepRename(c *engine.Ctx) {
 	r := c.Find()
@@ -68,7 +69,8 @@ func stepRename(c *engine.Ctx) {
 
 // ~move <key> <database> performs a complete MOVE and replies with 1 or 0. The caller must have locked the key in both
 // databases.
-var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Nondeterministic, command.RW|command.Access|command.Update)
+var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Nondeterministic,
+	command.RW|command.Access|command.Update)
 
 func stepMove(c *engine.Ctx) {
 	db, ok := c.Int(2)
@@ -100,7 +102,8 @@ func notifyStored(c *engine.Ctx, to keyspace.Key, event string) {
 var (
 	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
 	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
-	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
+	stepUnchangedSpec = keyStep(309, "~unchanged", 3, command.ReadOnly|command.Fast|command.Nondeterministic,
+		command.RO)
 )
 
 func stepWatch(c *engine.Ctx) { c.Out.Int(int64(c.Watch())) }

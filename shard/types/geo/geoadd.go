@@ -88,7 +88,8 @@ func point(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
 		return p, false
 	}
 	if !p.Valid() {
-		c.Out.Error(reply.Error("ERR invalid longitude,latitude pair " + formatCoordinate(p.Lon) + "," + formatCoordinate(p.Lat)))
+		c.Out.Error(reply.Error("ERR invalid longitude,latitude pair " + formatCoordinate(p.Lon) + "," +
+			formatCoordinate(p.Lat)))
 		return p, false
 	}
 	return p, true

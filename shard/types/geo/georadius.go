@@ -7,12 +7,13 @@ import (
 )
 
 var georadiusRoSpec = command.Spec{
-	Name:       "georadius_ro",
-	Number:     372,
-	Group:      command.GroupGeo,
-	Since:      "3.2.10",
-	Summary:    "Read-only variant of GEORADIUS",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
+	Name:    "georadius_ro",
+	Number:  372,
+	Group:   command.GroupGeo,
+	Since:   "3.2.10",
+	Summary: "Read-only variant of GEORADIUS",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
 	Arity:      -6,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatGeo,
@@ -27,12 +28,13 @@ var georadiusRoSpec = command.Spec{
 }
 
 var georadiusbymemberRoSpec = command.Spec{
-	Name:       "georadiusbymember_ro",
-	Number:     374,
-	Group:      command.GroupGeo,
-	Since:      "3.2.10",
-	Summary:    "Read-only variant of GEORADIUSBYMEMBER",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
+	Name:    "georadiusbymember_ro",
+	Number:  374,
+	Group:   command.GroupGeo,
+	Since:   "3.2.10",
+	Summary: "Read-only variant of GEORADIUSBYMEMBER",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
 	Arity:      -5,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatGeo,

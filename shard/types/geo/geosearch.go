@@ -7,18 +7,20 @@ import (
 )
 
 var geosearchSpec = command.Spec{
-	Name:       "geosearch",
-	Number:     375,
-	Group:      command.GroupGeo,
-	Since:      "6.2.0",
-	Summary:    "Returns the members inside a circle or a box",
-	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
-	Arity:      -7,
-	Flags:      command.ReadOnly,
-	ACL:        command.CatGeo,
-	Keys:       command.Key1(command.RO | command.Access),
-	Route:      command.RouteSingle,
-	Args:       slices.Concat([]command.Arg{{Name: "key", Type: command.ArgKey}}, ShapeArgs, orderArgs, countArgs(""), withArgs),
+	Name:    "geosearch",
+	Number:  375,
+	Group:   command.GroupGeo,
+	Since:   "6.2.0",
+	Summary: "Returns the members inside a circle or a box",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
+		"of the sorted set",
+	Arity: -7,
+	Flags: command.ReadOnly,
+	ACL:   command.CatGeo,
+	Keys:  command.Key1(command.RO | command.Access),
+	Route: command.RouteSingle,
+	Args: slices.Concat([]command.Arg{{Name: "key", Type: command.ArgKey}}, ShapeArgs, orderArgs, countArgs(""),
+		withArgs),
 	History: []command.Change{
 		{Since: "7.0.0", What: "Takes uppercase units."},
 	},

@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	errRadius         reply.Error = "ERR need numeric radius"
-	errWidth          reply.Error = "ERR need numeric width"
-	errHeight         reply.Error = "ERR need numeric height"
-	errNegative       reply.Error = "ERR radius cannot be negative"
-	errNegativeBox    reply.Error = "ERR height or width cannot be negative"
-	errMember         reply.Error = "ERR could not decode requested zset member"
-	errCount          reply.Error = "ERR COUNT must be > 0"
-	errAny            reply.Error = "ERR the ANY argument requires COUNT argument"
-	errStoreWith      reply.Error = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+	errRadius      reply.Error = "ERR need numeric radius"
+	errWidth       reply.Error = "ERR need numeric width"
+	errHeight      reply.Error = "ERR need numeric height"
+	errNegative    reply.Error = "ERR radius cannot be negative"
+	errNegativeBox reply.Error = "ERR height or width cannot be negative"
+	errMember      reply.Error = "ERR could not decode requested zset member"
+	errCount       reply.Error = "ERR COUNT must be > 0"
+	errAny         reply.Error = "ERR the ANY argument requires COUNT argument"
+	errStoreWith   reply.Error = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and " +
+		"WITHCOORD options"
 	errSearchWith     reply.Error = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 	errCenterRequired             = "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for "
 	errShapeRequired              = "ERR exactly one of BYRADIUS and BYBOX can be specified for "

@@ -27,9 +27,11 @@ func TestExistingFieldsDoNotAllocate(t *testing.T) {
 			h.Do(fmt.Sprintf("HSET h f%d %d", i, i))
 		}
 		for _, args := range [][][]byte{
-			byteArgs("HSET", "h", "f5", "value"), byteArgs("HSET", "h", "f5", "3", "f7", "other"), byteArgs("HGET", "h", "f5"),
+			byteArgs("HSET", "h", "f5", "value"), byteArgs("HSET", "h", "f5", "3", "f7", "other"),
+			byteArgs("HGET", "h", "f5"),
 			byteArgs("HMGET", "h", "f5", "f6", "z"), byteArgs("HEXISTS", "h", "f5"), byteArgs("HSTRLEN", "h", "f6"),
-			byteArgs("HLEN", "h"), byteArgs("HINCRBY", "h", "f8", "3"), byteArgs("HSETNX", "h", "f1", "x"), byteArgs("HDEL", "h", "zz"),
+			byteArgs("HLEN", "h"), byteArgs("HINCRBY", "h", "f8", "3"), byteArgs("HSETNX", "h", "f1", "x"),
+			byteArgs("HDEL", "h", "zz"),
 		} {
 			h.Raw(args)
 			if got := testing.AllocsPerRun(100, func() { h.Raw(args) }); got != 0 {

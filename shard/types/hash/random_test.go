@@ -45,7 +45,8 @@ func TestRandomFieldErrors(t *testing.T) {
 	h.Expect("HRANDFIELD h x foo", "-ERR value is not an integer or out of range")
 	h.Expect("HRANDFIELD h 1 foo", "-ERR syntax error")
 	h.Expect("HRANDFIELD h 1 withvalues x", "-ERR syntax error")
-	h.Expect("HRANDFIELD h -9223372036854775808", "-ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
+	h.Expect("HRANDFIELD h -9223372036854775808",
+		"-ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 	h.Expect("HRANDFIELD h -9223372036854775807 WITHVALUES", "-ERR value is out of range")
 	h.Expect("HRANDFIELD h 4611686018427387904 WITHVALUES", "-ERR value is out of range")
 	h.Expect("HRANDFIELD h -9223372036854775807", "-ERR value is out of range")

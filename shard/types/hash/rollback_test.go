@@ -50,7 +50,10 @@ var sampleValues = []string{"", "a", "b", "c", "12", "-5", "007", "long-value", 
 // randomCommand draws a command that changes one of two hashes.
 func randomCommand(t *rapid.T) []string {
 	word := rapid.SampledFrom(sampleValues)
-	cmd := rapid.SampledFrom([]string{"HSET", "HSET", "HSET", "HDEL", "HDEL", "HINCRBY", "HINCRBYFLOAT", "HSETNX"}).Draw(t, "cmd")
+	cmd := rapid.SampledFrom([]string{
+		"HSET", "HSET", "HSET", "HDEL", "HDEL", "HINCRBY", "HINCRBYFLOAT", "HSETNX",
+	}).Draw(
+		t, "cmd")
 	args := []string{cmd, rapid.SampledFrom([]string{"h", "k"}).Draw(t, "key"), word.Draw(t, "field")}
 	switch cmd {
 	case "HSET":

@@ -24,7 +24,8 @@ func (l *List) fitsPack(cfg *engine.Config, n, bytes int) bool {
 // FitsPack reports whether the list encoded as p can remain a listpack after adding n elements with the given total
 // size.
 func FitsPack(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
-	return len(p)+bytes+n*overhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) && (cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
+	return len(p)+bytes+n*overhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) &&
+		(cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
 }
 
 // Push pushes vals onto the given end, in order.

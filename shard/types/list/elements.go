@@ -31,13 +31,15 @@ const (
 )
 
 var storeSpec = command.Spec{
-	Name: StoreStep, Number: 291, Group: command.GroupList, Arity: 4, Flags: command.Write | command.DenyOOM | command.Internal,
+	Name: StoreStep, Number: 291, Group: command.GroupList, Arity: 4,
+	Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.OW | command.Update),
 	Route: command.RouteSingle,
 }
 
 var extendSpec = command.Spec{
-	Name: ExtendStep, Number: 288, Group: command.GroupList, Arity: 3, Flags: command.Write | command.DenyOOM | command.Internal,
+	Name: ExtendStep, Number: 288, Group: command.GroupList, Arity: 3,
+	Flags: command.Write | command.DenyOOM | command.Internal,
 	Keys:  command.Key1(command.RW | command.Insert),
 	Route: command.RouteSingle,
 }

@@ -6,17 +6,18 @@ import (
 )
 
 var lrangeSpec = command.Spec{
-	Name:       "lrange",
-	Number:     131,
-	Group:      command.GroupList,
-	Since:      "1.0.0",
-	Summary:    "Returns the elements of a list between two indexes",
-	Complexity: "O(S+N), where S is the distance from the nearer end to the start index and N is the number of elements returned",
-	Arity:      4,
-	Flags:      command.ReadOnly,
-	ACL:        command.CatList,
-	Keys:       command.Key1(command.RO | command.Access),
-	Route:      command.RouteSingle,
+	Name:    "lrange",
+	Number:  131,
+	Group:   command.GroupList,
+	Since:   "1.0.0",
+	Summary: "Returns the elements of a list between two indexes",
+	Complexity: "O(S+N), where S is the distance from the nearer end to the start index and N is the number of " +
+		"elements returned",
+	Arity: 4,
+	Flags: command.ReadOnly,
+	ACL:   command.CatList,
+	Keys:  command.Key1(command.RO | command.Access),
+	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "start", Type: command.ArgInteger},

@@ -29,7 +29,8 @@ func TestRepliesMatchRedis(t *testing.T) {
 			}
 			if rapid.IntRange(0, 20).Draw(t, "odd") == 0 {
 				at := rapid.IntRange(2, len(words)).Draw(t, "at")
-				odd := rapid.SampledFrom([]string{"", "1.5", "9223372036854775808", "COUNT", "RANK", "x y"}).Draw(t, "word")
+				odd := rapid.SampledFrom([]string{"", "1.5", "9223372036854775808", "COUNT", "RANK", "x y"}).Draw(t,
+					"word")
 				words = append(words[:at:at], append([]string{odd}, words[at:]...)...)
 			}
 			want := strings.TrimSuffix(strings.ReplaceAll(string(o.Raw(words...)), "\r\n", " "), " ")

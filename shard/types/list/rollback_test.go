@@ -24,7 +24,8 @@ func drawCommand(t *rapid.T) []string {
 		}
 	}
 	index := func() string {
-		return fmt.Sprint(rapid.SampledFrom([]int64{0, 1, 2, 3, 5, 9, 100, -1, -2, -3, -7, 1<<63 - 1, -1 << 63}).Draw(t, "place"))
+		return fmt.Sprint(
+			rapid.SampledFrom([]int64{0, 1, 2, 3, 5, 9, 100, -1, -2, -3, -7, 1<<63 - 1, -1 << 63}).Draw(t, "place"))
 	}
 	end := func() string { return rapid.SampledFrom([]string{"LEFT", "RIGHT"}).Draw(t, "end") }
 	switch rapid.IntRange(0, 13).Draw(t, "command") {
@@ -46,7 +47,9 @@ func drawCommand(t *rapid.T) []string {
 	case 7:
 		return []string{"LREM", key, index(), text()}
 	case 8:
-		return []string{"LINSERT", key, rapid.SampledFrom([]string{"BEFORE", "after", "at"}).Draw(t, "where"), text(), text()}
+		return []string{
+			"LINSERT", key, rapid.SampledFrom([]string{"BEFORE", "after", "at"}).Draw(t, "where"), text(), text(),
+		}
 	case 9:
 		return drawPos(t, key, text, index)
 	case 10:

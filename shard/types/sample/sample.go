@@ -17,7 +17,8 @@ const (
 )
 
 // errCountRange is the reply to a count whose negation would overflow.
-const errCountRange reply.Error = "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
+const errCountRange reply.Error = "ERR value is out of range, value must between -9223372036854775807 and " +
+	"9223372036854775807"
 
 // Count parses argument i as a number of random elements. The elements must be distinct unless the argument is
 // negative. On failure it writes the error reply.

@@ -62,7 +62,8 @@ func TestRandomErrors(t *testing.T) {
 	h.Expect("SPOP s 1 2", "-ERR syntax error")
 	h.Expect("SRANDMEMBER s x", "-ERR value is not an integer or out of range")
 	h.Expect("SRANDMEMBER s 1 2", "-ERR syntax error")
-	h.Expect("SRANDMEMBER s -9223372036854775808", "-ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
+	h.Expect("SRANDMEMBER s -9223372036854775808",
+		"-ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 	h.Expect("SRANDMEMBER s -9223372036854775807", "-ERR value is out of range")
 	h.Expect(fmt.Sprintf("SRANDMEMBER s -%d", sample.MaxDraws+1), "-ERR value is out of range")
 	h.Expect("SRANDMEMBER s 9223372036854775807", "*1 $1 a")

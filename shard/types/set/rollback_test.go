@@ -35,7 +35,9 @@ func state(h *enginetest.Harness) string {
 	return text
 }
 
-var sampleMembers = []string{"", "a", "b", "0", "1", "12", "-5", "007", "70000", "-9223372036854775808", "9223372036854775807"}
+var sampleMembers = []string{
+	"", "a", "b", "0", "1", "12", "-5", "007", "70000", "-9223372036854775808", "9223372036854775807",
+}
 
 // randomCommand draws a command that changes one of two sets.
 func randomCommand(t *rapid.T) []string {

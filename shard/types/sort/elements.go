@@ -48,7 +48,8 @@ const chunkHeaderBytes = 1 + 3*8
 // ParseChunk splits a reply of ElementsStep into its header and elements. The reply must not be empty or an error.
 func ParseChunk(out []byte) (p ChunkHeader, elements []byte) {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(out[1+8*i:]) }
-	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))}, out[chunkHeaderBytes:]
+	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))},
+		out[chunkHeaderBytes:]
 }
 
 func (p ChunkHeader) put(head []byte) {

@@ -17,7 +17,8 @@ var getexSpec = command.Spec{
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatString,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "May change the time to live"},
+		{Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}, Notes: "May change the time to live"},
 	},
 	Route: command.RouteSingle,
 	Args: []command.Arg{

@@ -18,7 +18,8 @@ var setSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatString,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Reads the old value if GET is given"},
+		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1},
+			Find: command.Find{Step: 1}, Notes: "Reads the old value if GET is given"},
 	},
 	Route: command.RouteSingle,
 	Args: []command.Arg{

@@ -16,7 +16,8 @@ func TestTranscripts(t *testing.T) {
 	for name, lines := range map[string][]string{
 		"append": {
 			"APPEND k abc", ":3", "APPEND k def", ":6", "GET k", "$6 abcdef",
-			"SET n 10", "+OK", "APPEND n 5", ":3", "INCR n", ":106", "SET n 1 PX 100", "+OK", "APPEND n x", ":2", "GET n", "$2 1x",
+			"SET n 10", "+OK", "APPEND n 5", ":3", "INCR n", ":106", "SET n 1 PX 100", "+OK", "APPEND n x", ":2",
+			"GET n", "$2 1x",
 		},
 		"decr": {
 			"DECR k", ":-1", "DECRBY k 9", ":-10", "DECRBY k -20", ":10",
@@ -32,38 +33,54 @@ func TestTranscripts(t *testing.T) {
 		},
 		"incrbyfloat": {
 			"INCRBYFLOAT k 10.5", "$4 10.5", "INCRBYFLOAT k -0.5", "$2 10", "INCR k", ":11",
-			"INCRBYFLOAT k nan", "-ERR value is not a valid float", "INCRBYFLOAT k inf", "-ERR increment would produce NaN or Infinity",
+			"INCRBYFLOAT k nan", "-ERR value is not a valid float", "INCRBYFLOAT k inf",
+			"-ERR increment would produce NaN or Infinity",
 			"SET k x", "+OK", "INCRBYFLOAT k 1", "-ERR value is not a valid float",
 		},
 		"getset": {
-			"GETSET k a", "$-1", "GETSET k 7", "$1 a", "INCR k", ":8", "GETDEL k", "$1 8", "GETDEL k", "$-1", "GET k", "$-1",
+			"GETSET k a", "$-1", "GETSET k 7", "$1 a", "INCR k", ":8", "GETDEL k", "$1 8", "GETDEL k", "$-1", "GET k",
+			"$-1",
 		},
 		"getrange": {
-			"SET k abcdef", "+OK", "GETRANGE k 0 -1", "$6 abcdef", "GETRANGE k -3 -2", "$2 de", "GETRANGE k -2 -3", "$0 ",
-			"GETRANGE k 5 2", "$0 ", "GETRANGE k -100 100", "$6 abcdef", "GETRANGE k 6 6", "$0 ", "SUBSTR k 1 2", "$2 bc",
+			"SET k abcdef", "+OK", "GETRANGE k 0 -1", "$6 abcdef", "GETRANGE k -3 -2", "$2 de", "GETRANGE k -2 -3",
+			"$0 ",
+			"GETRANGE k 5 2", "$0 ", "GETRANGE k -100 100", "$6 abcdef", "GETRANGE k 6 6", "$0 ", "SUBSTR k 1 2",
+			"$2 bc",
 			"GETRANGE k -9223372036854775808 9223372036854775807", "$6 abcdef", "GETRANGE k -100 -100", "$1 a",
-			"GETRANGE none 0 -1", "$0 ", "SET n 12345", "+OK", "GETRANGE n 1 3", "$3 234", "GETRANGE n 0 x", "-ERR value is not an integer or out of range",
+			"GETRANGE none 0 -1", "$0 ", "SET n 12345", "+OK", "GETRANGE n 1 3", "$3 234", "GETRANGE n 0 x",
+			"-ERR value is not an integer or out of range",
 		},
 		"setrange": {
 			"SETRANGE k 3 x", ":4", `GET k`, "$4 \x00\x00\x00x", "SETRANGE k 0 abc", ":4", "GET k", "$4 abcx",
-			`SETRANGE k 2 ""`, ":4", `SETRANGE none 2 ""`, ":0", "GET none", "$-1", "SETRANGE k -1 a", "-ERR offset is out of range",
+			`SETRANGE k 2 ""`, ":4", `SETRANGE none 2 ""`, ":0", "GET none", "$-1", "SETRANGE k -1 a",
+			"-ERR offset is out of range",
 			"SETRANGE k 536870912 a", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)",
 			"SETRANGE k 9223372036854775807 a", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)",
-			"SET n 123", "+OK", "SETRANGE n 1 9", ":3", "INCR n", ":194", "SETRANGE n 5 1", ":6", "GET n", "$6 194\x00\x001",
+			"SET n 123", "+OK", "SETRANGE n 1 9", ":3", "INCR n", ":194", "SETRANGE n 5 1", ":6", "GET n",
+			"$6 194\x00\x001",
 			"STRLEN n", ":6", "STRLEN none", ":0", "SET m -120", "+OK", "STRLEN m", ":4",
 		},
 		"set": {
-			"SET k v XX", "$-1", "SET k v NX GET", "$-1", "SET k w NX GET", "$1 v", "GET k", "$1 v", "SET k w XX GET", "$1 v", "GET k", "$1 w",
-			"SET k w NX XX", "-ERR syntax error", "SET k v EX 10 PX 10", "-ERR syntax error", "SET k v EX", "-ERR syntax error",
-			"SET k v EX 10 EX 20 NX", "$-1", "SET k v KEEPTTL EX 10", "-ERR syntax error", "SET k v EX 0", "-ERR invalid expire time in 'set' command",
-			"SET k v EX 9223372036854775807", "-ERR invalid expire time in 'set' command", "SET k v PX 9223372036854775807", "-ERR invalid expire time in 'set' command",
-			"SET k v EXAT 9223372036854775", "+OK", "SET k v PXAT 9223372036854775807", "+OK", "SET k v EX x", "-ERR value is not an integer or out of range",
-			"SET k v EXAT 1", "+OK", "GET k", "$-1", "SETNX k v", ":1", "SETNX k w", ":0", "SETEX k 0 v", "-ERR invalid expire time in 'setex' command",
-			"PSETEX k -1 v", "-ERR invalid expire time in 'psetex' command", "SETEX k 10 v", "+OK", "PSETEX k 10 v", "+OK",
+			"SET k v XX", "$-1", "SET k v NX GET", "$-1", "SET k w NX GET", "$1 v", "GET k", "$1 v", "SET k w XX GET",
+			"$1 v", "GET k", "$1 w",
+			"SET k w NX XX", "-ERR syntax error", "SET k v EX 10 PX 10", "-ERR syntax error", "SET k v EX",
+			"-ERR syntax error",
+			"SET k v EX 10 EX 20 NX", "$-1", "SET k v KEEPTTL EX 10", "-ERR syntax error", "SET k v EX 0",
+			"-ERR invalid expire time in 'set' command",
+			"SET k v EX 9223372036854775807", "-ERR invalid expire time in 'set' command",
+			"SET k v PX 9223372036854775807", "-ERR invalid expire time in 'set' command",
+			"SET k v EXAT 9223372036854775", "+OK", "SET k v PXAT 9223372036854775807", "+OK", "SET k v EX x",
+			"-ERR value is not an integer or out of range",
+			"SET k v EXAT 1", "+OK", "GET k", "$-1", "SETNX k v", ":1", "SETNX k w", ":0", "SETEX k 0 v",
+			"-ERR invalid expire time in 'setex' command",
+			"PSETEX k -1 v", "-ERR invalid expire time in 'psetex' command", "SETEX k 10 v", "+OK", "PSETEX k 10 v",
+			"+OK",
 		},
 		"getex": {
-			"GETEX k", "$-1", "GETEX k EX 0", "$-1", "SET k v", "+OK", "GETEX k EX 0", "-ERR invalid expire time in 'getex' command",
-			"GETEX k PERSIST EX 10", "-ERR syntax error", "GETEX k EX 10 PERSIST", "-ERR syntax error", "GETEX k NX", "-ERR syntax error",
+			"GETEX k", "$-1", "GETEX k EX 0", "$-1", "SET k v", "+OK", "GETEX k EX 0",
+			"-ERR invalid expire time in 'getex' command",
+			"GETEX k PERSIST EX 10", "-ERR syntax error", "GETEX k EX 10 PERSIST", "-ERR syntax error", "GETEX k NX",
+			"-ERR syntax error",
 			"GETEX k EX 10", "$1 v", "GETEX k PERSIST", "$1 v", "GETEX k EXAT 1", "$1 v", "GET k", "$-1",
 		},
 	} {
@@ -156,7 +173,8 @@ func TestRollback(t *testing.T) {
 // drawCommand returns a random write command on one of two keys.
 func drawCommand(rt *rapid.T) []string {
 	key := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
-	val := rapid.SampledFrom([]string{"", "1", "-77", "text", strings.Repeat("x", 40), strings.Repeat("y", 5000), "1.5"}).Draw(rt, "value")
+	val := rapid.SampledFrom(
+		[]string{"", "1", "-77", "text", strings.Repeat("x", 40), strings.Repeat("y", 5000), "1.5"}).Draw(rt, "value")
 	n := rapid.SampledFrom([]string{"0", "1", "3", "50", "4500"}).Draw(rt, "number")
 	return rapid.SampledFrom([][]string{
 		{"SET", key, val}, {"SET", key, val, "PX", "5" + n}, {"SET", key, val, "KEEPTTL"}, {"APPEND", key, val},
@@ -188,7 +206,8 @@ func TestModel(t *testing.T) {
 				if at < len(model) {
 					want = string(model[at:min(end+1, len(model))])
 				}
-				if got := h.DoArgs("GETRANGE", "k", fmt.Sprint(at), fmt.Sprint(end)); got != fmt.Sprintf("$%d %s", len(want), want) {
+				if got := h.DoArgs("GETRANGE", "k", fmt.Sprint(at), fmt.Sprint(end)); got != fmt.Sprintf("$%d %s",
+					len(want), want) {
 					rt.Fatalf("GETRANGE %d %d of %q: %q", at, end, model, got)
 				}
 			}
@@ -206,7 +225,8 @@ func TestNoAllocations(t *testing.T) {
 	h.Do("SET n 1")
 	for _, line := range []string{
 		"GET k", "SET k " + strings.Repeat("w", 64), "INCR n", "DECRBY n 3", "GET n", "STRLEN n", "GETRANGE k 1 10",
-		"SETRANGE k 3 abc", "SET k " + strings.Repeat("w", 64) + " EX 100", "SETNX n 1", "~get n", "~set k 1", "GETEX n",
+		"SETRANGE k 3 abc", "SET k " + strings.Repeat("w", 64) + " EX 100", "SETNX n 1", "~get n", "~set k 1",
+		"GETEX n",
 	} {
 		var args [][]byte
 		for _, w := range strings.Fields(line) {

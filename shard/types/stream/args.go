@@ -59,7 +59,9 @@ func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, maxID.Seq, ID.prev, errTo)
 }
 
-func parseRangeBound(c *engine.Ctx, i int, seq uint64, adjacent func(ID) (ID, bool), errEmpty reply.Error) (id ID, ok bool) {
+func parseRangeBound(
+	c *engine.Ctx, i int, seq uint64, adjacent func(ID) (ID, bool), errEmpty reply.Error,
+) (id ID, ok bool) {
 	text := c.Args[i]
 	exclusive := len(text) > 1 && text[0] == '('
 	if exclusive {
@@ -100,7 +102,8 @@ func errNoGroup(key, group []byte) reply.Error {
 
 // errNoGroupForKey returns the error for a missing group of an existing key.
 func errNoGroupForKey(key, group []byte) reply.Error {
-	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) + "'")
+	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) +
+		"'")
 }
 
 // MaxName is the maximum length in bytes of a group or consumer name. The limit exists because the undo journal and the

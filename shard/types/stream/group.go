@@ -62,7 +62,9 @@ func (s groups) find(name []byte) *group {
 }
 
 func (s groups) at(name []byte) (i int, found bool) {
-	return slices.BinarySearchFunc(s, string(name), func(g *group, name string) int { return cmp.Compare(g.name, name) })
+	return slices.BinarySearchFunc(s, string(name), func(g *group, name string) int {
+		return cmp.Compare(g.name, name)
+	})
 }
 
 func (g *group) consumer(name []byte) *consumer {
@@ -73,7 +75,9 @@ func (g *group) consumer(name []byte) *consumer {
 }
 
 func (g *group) consumerAt(name []byte) (i int, found bool) {
-	return slices.BinarySearchFunc(g.consumers, string(name), func(c *consumer, name string) int { return cmp.Compare(c.name, name) })
+	return slices.BinarySearchFunc(g.consumers, string(name), func(c *consumer, name string) int {
+		return cmp.Compare(c.name, name)
+	})
 }
 
 // The methods below modify a group without reporting the change. Use them through the methods of Stream.

@@ -43,7 +43,9 @@ const maxBlock = 128
 
 // seek returns the position of the first item whose ID is at least id, and reports whether it equals id.
 func (x *index[T]) seek(id ID) (p indexPos, found bool) {
-	p.block, _ = slices.BinarySearchFunc(x.blocks, id, func(b []item[T], id ID) int { return b[len(b)-1].id.Compare(id) })
+	p.block, _ = slices.BinarySearchFunc(x.blocks, id, func(b []item[T], id ID) int {
+		return b[len(b)-1].id.Compare(id)
+	})
 	if p.block == len(x.blocks) {
 		return p, false
 	}

@@ -14,7 +14,8 @@ func (s *Stream) lag(g *group) (n int64, ok bool) {
 
 // hasTombstonesFrom reports whether an entry at or after id may have been deleted.
 func (s *Stream) hasTombstonesFrom(id ID) bool {
-	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.edgeID(false).Compare(s.deleted) <= 0 && id.Compare(s.deleted) <= 0
+	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.edgeID(false).Compare(s.deleted) <= 0 &&
+		id.Compare(s.deleted) <= 0
 }
 
 // entriesAddedUpTo returns the number of entries that had been added when id was the last ID, or unknown.

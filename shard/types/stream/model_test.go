@@ -94,12 +94,15 @@ func TestNodesModel(t *testing.T) {
 			}
 			return true
 		})
-		want := slices.DeleteFunc(sortedIDs(model), func(id ID) bool { return id.Compare(from) < 0 || id.Compare(to) > 0 })
+		want := slices.DeleteFunc(sortedIDs(model), func(id ID) bool {
+			return id.Compare(from) < 0 || id.Compare(to) > 0
+		})
 		if reverse {
 			slices.Reverse(want)
 		}
 		if s.n != len(model) || !slices.Equal(got, want) {
-			t.Fatalf("%d entries; range %v to %v gives %v, want %d entries and %v", s.n, from, to, got, len(model), want)
+			t.Fatalf("%d entries; range %v to %v gives %v, want %d entries and %v",
+				s.n, from, to, got, len(model), want)
 		}
 		for !s.release(3) {
 		}

@@ -302,7 +302,8 @@ func (s *nodes) newNode(base, id ID, pairs [][]byte) node {
 		head = appendText(head, pairs[i])
 	}
 	b := appendEntry(appendText(nil, head), true, base, id, pairs)
-	n := node{base: base, last: id, ref: s.ks.Arena.Alloc(0, nil, len(b), 0), count: 1, packBytes: listpackHeaderSize(head) + listpackEntrySize(true, base, id, pairs)}
+	n := node{base: base, last: id, ref: s.ks.Arena.Alloc(0, nil, len(b), 0), count: 1,
+		packBytes: listpackHeaderSize(head) + listpackEntrySize(true, base, id, pairs)}
 	copy(s.ks.Arena.Val(n.ref), b)
 	s.bytes += s.ks.Arena.Bytes(n.ref)
 	s.n++
@@ -350,7 +351,8 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	n, first := s.newNode(id, id, pairs), &s.all[0]
 	b := slices.Clone(s.ks.Arena.Val(n.ref))
-	if size := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count), first.listpackSize()+int(n.packBytes)) || size > maxNode {
+	if size := len(b) + len(s.ks.Arena.Val(first.ref)); full(int(first.count),
+		first.listpackSize()+int(n.packBytes)) || size > maxNode {
 		s.insert(0, n)
 		return
 	}

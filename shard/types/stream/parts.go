@@ -157,7 +157,8 @@ func (s *partEncoder) consumerValue(c *consumer) []byte {
 }
 
 func (s *partEncoder) pendingValue(g *group, d *delivery) []byte {
-	s.val = appendNumbers(appendText(s.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time), uint64(d.count))
+	s.val = appendNumbers(appendText(s.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time),
+		uint64(d.count))
 	return s.val
 }
 

@@ -43,7 +43,8 @@ func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, emit func(
 		p, _ := parsePart(c.Name)
 		switch g := s.groups.find(p.group); {
 		case p.subkind == groupState:
-			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.lastDelivered.Append(nil), []byte("ENTRIESREAD"), num.AppendInt(nil, g.entriesRead)})
+			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.lastDelivered.Append(nil),
+				[]byte("ENTRIESREAD"), num.AppendInt(nil, g.entriesRead)})
 		case p.subkind == groupConsumer:
 			if c.New {
 				implied = append(implied, [][]byte{[]byte("CREATECONSUMER"), key, p.group, p.consumer})

@@ -45,7 +45,8 @@ func drawCommand(t *rapid.T) []string {
 var layout = regexp.MustCompile(`radix-tree-keys :\d+ \S+ radix-tree-nodes :\d+`)
 
 func contents(h *enginetest.Harness) string {
-	return layout.ReplaceAllString(h.Do("XINFO STREAM a FULL COUNT 0")+"\n"+h.Do("XINFO STREAM b FULL COUNT 0")+"\n"+h.Snapshot(), "")
+	return layout.ReplaceAllString(h.Do("XINFO STREAM a FULL COUNT 0")+"\n"+h.Do("XINFO STREAM b FULL COUNT 0")+"\n"+
+		h.Snapshot(), "")
 }
 
 // TestRecordAndRollback verifies that after any sequence of commands, a replica that applies the records matches the

@@ -6,12 +6,14 @@ import (
 )
 
 const (
-	errTwoTrims             reply.Error = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+	errTwoTrims reply.Error = "ERR syntax error, MAXLEN and MINID options at the same time are not " +
+		"compatible"
 	errMaxLen               reply.Error = "ERR The MAXLEN argument must be >= 0."
 	errLimit                reply.Error = "ERR The LIMIT argument must be >= 0."
-	errLimitWithoutStrategy reply.Error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
-	errNoTrim               reply.Error = "ERR syntax error, XTRIM must be called with a trimming strategy"
-	errLimitWithoutApprox   reply.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
+	errLimitWithoutStrategy reply.Error = "ERR syntax error, LIMIT cannot be used without specifying a trimming " +
+		"strategy"
+	errNoTrim             reply.Error = "ERR syntax error, XTRIM must be called with a trimming strategy"
+	errLimitWithoutApprox reply.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
 )
 
 // Trimming strategies.

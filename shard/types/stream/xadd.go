@@ -17,7 +17,8 @@ var xaddSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "UPDATE instead of INSERT because of the optional trimming feature"},
+		{Access: command.RW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1},
+			Notes: "UPDATE instead of INSERT because of the optional trimming feature"},
 	},
 	Tips:  []string{"nondeterministic_output"},
 	Route: command.RouteSingle,

@@ -30,7 +30,8 @@ var xinfoStreamSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "6.0.0", What: "Takes `FULL`."},
-		{Since: "7.0.0", What: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, `entries-read` and `lag`."},
+		{Since: "7.0.0", What: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
+			"`entries-read` and `lag`."},
 	},
 }
 

@@ -31,9 +31,11 @@ var xsetidSpec = command.Spec{
 
 const (
 	errAdded              reply.Error = "ERR entries_added must be positive"
-	errMaxDeletedTooLarge reply.Error = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
-	errSetSmall           reply.Error = "ERR The ID specified in XSETID is smaller than the target stream top item"
-	errAddedTooSmall      reply.Error = "ERR The entries_added specified in XSETID is smaller than the target stream length"
+	errMaxDeletedTooLarge reply.Error = "ERR The ID specified in XSETID is smaller than the provided " +
+		"max_deleted_entry_id"
+	errSetSmall      reply.Error = "ERR The ID specified in XSETID is smaller than the target stream top item"
+	errAddedTooSmall reply.Error = "ERR The entries_added specified in XSETID is smaller than the target " +
+		"stream length"
 )
 
 func xsetid(c *engine.Ctx) {

@@ -154,7 +154,8 @@ func TestModel(t *testing.T) {
 			}
 			z.Store()
 			low, high := float64(rapid.IntRange(-3, 3).Draw(t, "low")), float64(rapid.IntRange(-3, 3).Draw(t, "high"))
-			m.checkScores(t, z, scoreRange{low, high, rapid.Bool().Draw(t, "min open"), rapid.Bool().Draw(t, "max open")})
+			m.checkScores(t, z,
+				scoreRange{low, high, rapid.Bool().Draw(t, "min open"), rapid.Bool().Draw(t, "max open")})
 			if !rollback {
 				continue
 			}
@@ -187,7 +188,8 @@ func TestRanks(t *testing.T) {
 	}{
 		{0, -1, false, Window{0, 4}}, {minInt, limit, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
 		{0, 1, true, Window{2, 2}}, {-1, -1, true, Window{0, 1}}, {2, 1, false, Window{}}, {4, 9, false, Window{}},
-		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, minInt, true, Window{}}, {limit, limit, false, Window{}},
+		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, minInt, true, Window{}},
+		{limit, limit, false, Window{}},
 	} {
 		if got := z.rankWindow(c.start, c.stop, c.reverse); got != c.want {
 			t.Errorf("ranks %d to %d, reverse %t: %+v, want %+v", c.start, c.stop, c.reverse, got, c.want)
@@ -203,7 +205,8 @@ func TestLimit(t *testing.T) {
 		want          Window
 	}{
 		{0, -1, false, w}, {0, -1, true, w}, {1, 2, false, Window{11, 2}}, {1, 2, true, Window{12, 2}},
-		{4, 100, false, Window{14, 1}}, {4, 100, true, Window{10, 1}}, {5, 1, false, Window{}}, {-1, 1, false, Window{}},
+		{4, 100, false, Window{14, 1}}, {4, 100, true, Window{10, 1}}, {5, 1, false, Window{}},
+		{-1, 1, false, Window{}},
 		{0, 1<<63 - 1, true, w}, {2, -1 << 63, false, Window{12, 3}},
 	} {
 		if got := w.limit(c.offset, c.count, c.reverse); got != c.want {

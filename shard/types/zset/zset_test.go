@@ -268,11 +268,16 @@ func TestNoAllocation(t *testing.T) {
 			h.Do(fmt.Sprintf("ZADD z %d member:%d", i, i))
 		}
 		for _, args := range [][][]byte{
-			byteArgs("ZADD", "z", "5", "member:5"), byteArgs("ZADD", "z", "INCR", "3", "member:7"), byteArgs("ZADD", "z", "1", "member:1", "2", "member:2"),
-			byteArgs("ZINCRBY", "z", "1", "member:9"), byteArgs("ZSCORE", "z", "member:5"), byteArgs("ZMSCORE", "z", "member:5", "member:6"),
-			byteArgs("ZRANK", "z", "member:5"), byteArgs("ZREVRANK", "z", "member:6"), byteArgs("ZCARD", "z"), byteArgs("ZREM", "z", "none"),
-			byteArgs("ZRANGE", "z", "10", "20", "WITHSCORES"), byteArgs("ZRANGE", "z", "20", "10", "BYSCORE", "REV", "LIMIT", "1", "5"),
-			byteArgs("ZCOUNT", "z", "(3", "9"), byteArgs("ZREMRANGEBYSCORE", "z", "3000", "4000"), byteArgs("ZREVRANGE", "z", "0", "3"),
+			byteArgs("ZADD", "z", "5", "member:5"), byteArgs("ZADD", "z", "INCR", "3", "member:7"),
+			byteArgs("ZADD", "z", "1", "member:1", "2", "member:2"),
+			byteArgs("ZINCRBY", "z", "1", "member:9"), byteArgs("ZSCORE", "z", "member:5"),
+			byteArgs("ZMSCORE", "z", "member:5", "member:6"),
+			byteArgs("ZRANK", "z", "member:5"), byteArgs("ZREVRANK", "z", "member:6"), byteArgs("ZCARD", "z"),
+			byteArgs("ZREM", "z", "none"),
+			byteArgs("ZRANGE", "z", "10", "20", "WITHSCORES"),
+			byteArgs("ZRANGE", "z", "20", "10", "BYSCORE", "REV", "LIMIT", "1", "5"),
+			byteArgs("ZCOUNT", "z", "(3", "9"), byteArgs("ZREMRANGEBYSCORE", "z", "3000", "4000"),
+			byteArgs("ZREVRANGE", "z", "0", "3"),
 		} {
 			h.Raw(args)
 			if got := testing.AllocsPerRun(50, func() { h.Raw(args) }); got != 0 {
