@@ -222,7 +222,7 @@ type Topology struct {
 	LastIncarnationID IncarnationID
 	// PreviousIncarnations lists the ended incarnations whose data and prepare records a member still holds.
 	PreviousIncarnations []PreviousIncarnation
-	// Copies is how many processes are to have each shard's data, the owner's included: at most MaxCopies.
+	// ReplicationFactor is the number of nodes that should store each shard, including the primary.
 	ReplicationFactor int
 	// ClusterVersion is the cluster version in force, which every member supports. See catalog.ClusterVersion.
 	ClusterVersion uint32

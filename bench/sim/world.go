@@ -205,7 +205,10 @@ type MembershipStats struct {
 // and replicas that were removed for lagging or for responding too late during a failover. The Late fields count what
 // had to wait for a replica to catch up: responses to its primary, promotions, surviving replicas that were queried,
 // and switchovers.
-type ApplyLagStats struct{ Queued, ReadsPaused, TooSlow, LateResponses, LatePromotions, LateSurvivors, LateSwitchovers int }
+type ApplyLagStats struct {
+	Queued, ReadsPaused, TooSlow                                  int
+	LateResponses, LatePromotions, LateSurvivors, LateSwitchovers int
+}
 
 // ResourceStats counts clock jumps, freezes, stale reads served by a frozen node, and full syncs that were refused and
 // replicas that were removed for lack of memory.

@@ -157,7 +157,7 @@ func TestShouldFailOverIsolated(t *testing.T) {
 	}
 }
 
-// TestWantedCopies: the setting is clamped to the supported range.
+// TestReplicationFactor checks that the setting is clamped to the supported range.
 func TestReplicationFactor(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a")
 	for value, want := range map[string]int{

@@ -43,7 +43,7 @@ const (
 	Unreachable        // It is not responding to this node at the moment.
 	Partitioned        // It has not responded for seconds but is not down, so it may still be acting.
 	Down               // Its lease has expired, but it may return with all of its state.
-	Gone               // It has exited for good, and its in-memory state is lost.
+	Gone               // It has exited permanently, and its in-memory state is lost.
 )
 
 // Participants holds the participants of one incarnation. It is safe for concurrent use.

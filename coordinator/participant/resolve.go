@@ -210,7 +210,7 @@ func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 		if gone {
 			delete(s.eras, coordinator) // That incarnation will start no further eras.
 		}
-	case p.votedYes && !p.ended(): // It has left the decision to the participants for good.
+	case p.votedYes && !p.ended(): // It has left the decision to the participants permanently.
 		n.resolve(s, p, coordinator, now)
 		return
 	case status == Up && silence >= reminderInterval:

@@ -21,7 +21,7 @@ func openFiles() int {
 }
 
 // At the open file limit, new clients wait until descriptors become available. The listener must neither spin nor stop
-// accepting for good.
+// accepting permanently.
 func TestOutOfFiles(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {

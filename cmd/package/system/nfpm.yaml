@@ -15,6 +15,7 @@ contents:
   - {src: system/troupe.service, dst: /usr/lib/systemd/system/troupe.service, file_info: {mode: 0644}}
   - {src: ../../LICENSE, dst: /usr/share/doc/troupe/copyright, file_info: {mode: 0644}}
   - {src: ../../README.md, dst: /usr/share/doc/troupe/README.md, file_info: {mode: 0644}}
+  - {src: ../../docs, dst: /usr/share/doc/troupe/docs, type: tree}
   # The troupe user owns the configuration, because CONFIG REWRITE replaces the file.
   - {type: dir, dst: /etc/troupe, file_info: {mode: 0750, owner: troupe, group: troupe}}
   - type: config|noreplace
