@@ -36,7 +36,7 @@ func TestLogAdapter(t *testing.T) {
 	}
 	at = at.Add(warnInterval)
 	write("[ERR] memberlist: Decrypt packet failed: " + strings.Repeat("x", 5000))
-	if lines() != 2 || !strings.Contains(output.String(), "more_since_last=999") || len(output.String()) > 2000 {
+	if lines() != 2 || !strings.Contains(output.String(), "suppressed=999") || len(output.String()) > 2000 {
 		t.Errorf("%s", output)
 	}
 }
