@@ -25,7 +25,7 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 		{nil, "persisted in "},
 	} {
 		c := newCluster(t, 1, step.flags...)
-		c.name = "TestDumpIsTakenOver" + filepath.Base(filepath.Dir(dir))
+		c.name = "dump-" + filepath.Base(filepath.Dir(dir))
 		n := c.nodes[0]
 		n.dir = dir
 		c.start(n)

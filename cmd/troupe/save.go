@@ -53,7 +53,7 @@ func describePersistence(cfg *server.Config) string {
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && !cfg.Dump.NoLog:
 		return "persisted in " + cfg.Cluster.Dir
 	case cfg.Cluster != nil && cfg.Cluster.Dir != "" && cfg.Dump.Save != "":
-		return "saved in " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
+		return "saved to " + filepath.Join(cfg.Dump.Dir, cfg.Dump.Name) +
 			", which is loaded only if this node restarts alone. A crash loses later changes, " +
 			"or this node's share of the keys in a multi-node cluster. Use --appendonly yes for durability"
 	case cfg.Dump.Save == "":
