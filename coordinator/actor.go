@@ -28,8 +28,8 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	return n, nil
 }
 
-// AttachShards makes the shards send their responses to n. Call it after the shards are opened and before they are
-// used.
+// AttachShards makes the shards send their responses to these Coordinators. Call it after the shards are opened and
+// before they are used.
 func (n *Coordinators) AttachShards() {
 	for i, h := range n.env.Shards {
 		h.Call(func(e *engine.Engine) { e.SetCoordinators(i, n) })

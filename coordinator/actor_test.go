@@ -22,7 +22,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// rig is a node under test, with the parts of a gateway that sagas need.
+// fixture is a node under test, with the parts of a gateway that sagas need.
 type rig struct {
 	t          testing.TB
 	node       *Node
@@ -50,7 +50,7 @@ func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 	return newLoggingRig(t, shards, nil, programs...)
 }
 
-// newLoggingRig is like newRig, for a node with a log.
+// newLoggingFixture is like newFixture, for a node with a log.
 func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
 	t.Helper()
 	node, err := Start(Options{
@@ -179,7 +179,7 @@ func (r *rig) single(argv ...string) string {
 	return flat(out.Buf)
 }
 
-// on runs f on a shard and waits for it to finish.
+// onShard runs f on a shard and waits for it to finish.
 func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 	done := make(chan struct{})
 	r.node.Env.Shards[shardIndex].Send(shard.Func(func(e *engine.Engine) { f(e); close(done) }))

@@ -130,7 +130,7 @@ func split(t *testing.T, line string) (argv []string) {
 	return argv
 }
 
-// player is a connection that executes lines.
+// testClient is a connection that executes lines.
 type player struct {
 	*rig
 	run     func(*saga.Call) string
@@ -169,7 +169,7 @@ func (s *player) line(argv []string) string {
 	return s.after(s.run(s.call(argv)))
 }
 
-// after appends the replies that blocked clients received as a result of a line.
+// appendServed appends the replies that blocked clients received as a result of a line.
 func (s *player) after(out string) string {
 	s.settle()
 	for {

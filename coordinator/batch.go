@@ -41,8 +41,8 @@ const (
 )
 
 const (
-	// maxBatchCalls is the most calls in a batch, and maxBatchBytes is the soft limit on the size of their arguments or
-	// replies. A call with more than maxBatchedCallBytes of arguments gains nothing from batching.
+	// maxBatchCalls is the maximum number of calls in a batch, and maxBatchBytes is the soft limit on the size of their
+	// arguments or replies. A call with more than maxBatchedCallBytes of arguments gains nothing from batching.
 	maxBatchCalls       = 64
 	maxBatchBytes       = 256 << 10
 	maxBatchedCallBytes = 16 << 10
@@ -50,7 +50,7 @@ const (
 	// writes must fit into one workspace.
 	maxScriptKeys  = 256
 	maxScriptBytes = saga.MaxWorkspaceBytes / 2
-	// maxPooledBatches is how many finished batches are kept for reuse, and maxPooledBatchBytes is the most memory that
+	// maxPooledBatches is how many finished batches are kept for reuse, and maxPooledBatchBytes limits the memory that
 	// each may hold.
 	maxPooledBatches    = 8
 	maxPooledBatchBytes = 2 << 20
@@ -241,7 +241,7 @@ func (c *instance) addCall(k batchKind, m batchMember, call *saga.Call) {
 	} else {
 		c.calls.Calls = append(c.calls.Calls, saga.Call{})
 	}
-	// c.out is still empty, and all calls use the same protocol version.
+	// The calls can share the batch's writer, because it is still empty and all calls use the same protocol version.
 	call.CloneInto(&c.calls.Calls[n], &c.args, &c.out)
 }
 
@@ -276,8 +276,8 @@ func (c *instance) distributeReplies(out []byte) {
 }
 
 // failBatch handles a batch whose saga has failed. If the saga had no effect, each call is retried individually,
-// because another call may have caused the failure. Otherwise every member gets the error. The same applies if the node
-// is fenced, because it must not start anything then.
+// because another call may have caused the failure. If it may have had an effect, or if the node is fenced and so must
+// not start new sagas, every member gets the error.
 func (c *instance) failBatch(out []byte) {
 	if saga.HadNoEffect(out) && !c.fenced {
 		c.splitBatch()

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// newBatchRig returns a peer rig whose nodes are all up, and a loop that is running a batch of two calls that need a
-// shard of node 2.
+// newBatchFixture returns a peer fixture whose nodes are all up, and a loop that is running a batch of two calls that
+// need a shard of node 2.
 func newBatchRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	t.Helper()
 	r, p := newPeerRig(t)

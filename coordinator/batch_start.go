@@ -13,9 +13,9 @@ import (
 const (
 	// maxRunningBatches is how many batches of one kind an event loop runs while the next one collects calls.
 	maxRunningBatches = 2
-	// lightLoadCalls is the number of running calls up to which the next batch starts regardless of its size. With more
-	// running calls, it waits until it holds twice as many. This was measured to cut CPU usage by 16% for MSET of 10
-	// keys from 50 clients on three replicated nodes.
+	// lightLoadCalls is the number of running calls up to which the next batch starts regardless of its size. Above
+	// that, the next batch waits until it holds twice as many calls as are running. This was measured to cut CPU usage
+	// by 16% for MSET of 10 keys from 50 clients on three replicated nodes.
 	lightLoadCalls = 4
 	// MaxBatchDelayMillis is the longest time that a running batch holds others back, and the longest time that a full
 	// batch is held back. A batch that takes longer is waiting for another saga's lock, a slow disk or a distant node.

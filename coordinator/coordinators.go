@@ -27,16 +27,16 @@ type Coordinators struct {
 	instancePool sync.Pool // of *instance
 }
 
-// maxInDoubt limits how many sagas are remembered whose outcome was left to their participants, either because of a bug
-// or because other nodes were down.
+// maxInDoubt limits the length of Coordinators.inDoubt. A saga's outcome is left to its participants after a bug or
+// when other nodes are down.
 const maxInDoubt = 4096
 
 // Submit starts a saga for a call. The call must own its memory (see Call.Clone) and have Post set. Submit calls done
 // once, on any goroutine, when the reply is in call.Out. If call.Block was called, that reply is empty and the client
 // is answered through its waiter instead.
 //
-// If d is not nil, the caller's event loop drives the saga, so that its first requests are sent before the loop's later
-// commands. Otherwise an actor drives it.
+// If driver is not nil, the caller's event loop drives the saga, so that its first requests are sent before the loop's
+// later commands. Otherwise an actor drives it.
 func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 	c := &instance{n: n, id: n.env.NewID(call.Now), call: call, done: done}
 	if c.driver = d; d != nil {
@@ -47,7 +47,7 @@ func (n *Coordinators) Submit(d Driver, call *saga.Call, done func()) {
 }
 
 // Handoff returns the Handoff function for the waiter of a blocked call. When one of the call's keys becomes ready,
-// that function runs the call again as the saga id. It calls done as Submit does.
+// that function runs the call again as a saga with the given ID. It calls done as Submit does.
 func (n *Coordinators) Handoff(
 	id engine.SagaID, call *saga.Call, done func(),
 ) func(db int, key []byte, position uint64) {
@@ -139,8 +139,8 @@ func (n *Coordinators) dropFailed(c *instance) {
 	n.declineOffers(offers)
 }
 
-// declineOffers returns the keys that were offered to a saga while it ran and that it did not release itself, so that
-// other clients need not wait for a reminder.
+// declineOffers gives back the ready keys that shards offered to a running saga and that the saga did not release.
+// Other clients would otherwise wait for those keys until the shards repeat their offers.
 func (n *Coordinators) declineOffers(offers []*engine.SagaResponse) {
 	for _, a := range offers {
 		n.HandleResponse(a)
@@ -160,7 +160,7 @@ func (c *instance) declineOffersEarly() {
 }
 
 // unregisterLocked removes the saga from the node and returns the offers to decline. If inDoubt is set, its
-// participants will be told to decide among themselves. The caller must hold n.mu.
+// participants will be told to decide among themselves. The caller must hold Coordinators.mu.
 func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse) {
 	n := c.n
 	delete(n.live, c.id)
@@ -176,7 +176,7 @@ func (c *instance) unregisterLocked(inDoubt bool) (offers []*engine.SagaResponse
 }
 
 // leftInDoubt reports whether the outcome of an ended saga may have been left to its participants. Once the list of
-// such sagas is full, its first entry also stands for all older sagas. The caller must hold n.mu.
+// such sagas is full, its first entry also stands for all older sagas. The caller must hold Coordinators.mu.
 func (n *Coordinators) leftInDoubt(id engine.SagaID) bool {
 	return slices.Contains(n.inDoubt, id) || len(n.inDoubt) == maxInDoubt && id <= n.inDoubt[0]
 }

@@ -52,7 +52,7 @@ type timeoutConn struct {
 	timeout time.Duration
 }
 
-// maxWriteChunk is the most bytes that are written under one deadline.
+// maxWriteChunk is the maximum number of bytes written under one deadline.
 const maxWriteChunk = 64 << 10
 
 // Read implements io.Reader.

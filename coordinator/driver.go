@@ -26,7 +26,7 @@ type Driver interface {
 type loopState struct {
 	driver Driver // nil if an actor runs the saga
 	ticket uint64
-	refs   int // references that prevent reuse, such as posted functions; guarded by n.mu
+	refs   int // references that prevent reuse, such as posted functions; guarded by Coordinators.mu
 
 	batchState
 
@@ -37,8 +37,8 @@ type loopState struct {
 	out       reply.Writer
 }
 
-// Drive starts a saga that the caller's event loop drives, and delivers the reply to d.Done. The call's program must be
-// short. Drive copies the call and uses post as its Post function.
+// Drive starts a saga that the caller's event loop drives, and delivers the reply to driver.Done. The call's program
+// must be short. Drive copies the call and uses post as its Post function.
 func (n *Coordinators) Drive(d Driver, ticket uint64, call *saga.Call, post func(func())) {
 	c := n.newInstance(call)
 	c.call.Post = post

@@ -8,13 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// setThirdState marks the third member of a peer rig as up or down.
+// setThirdMemberState marks the third member of a peer fixture as up or down.
 func setThirdState(r *rig, state topology.State) {
 	r.change(func(d *topology.Topology) { d.Members[2].State = state })
 }
 
-// preparing returns a node whose saga has just asked two other nodes to prepare. The channel done is closed when the
-// saga has replied.
+// newPreparingSaga returns a node whose saga has just asked two other nodes to prepare. The channel done is closed when
+// the saga has replied.
 func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)

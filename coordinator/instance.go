@@ -15,13 +15,14 @@ type instance struct {
 	call          *saga.Call
 	coordinator   saga.Coordinator
 	done          func()            // called once the reply is ready; nil if the driver receives the reply
-	sendToActor   func(message any) // nil unless an actor runs the saga; guarded by n.mu
-	earlyMessages []any             // messages that arrived before sendToActor was set; guarded by n.mu
-	ticks         int               // ticks since the saga started; guarded by n.mu
+	sendToActor   func(message any) // nil unless an actor runs the saga; guarded by Coordinators.mu
+	earlyMessages []any             // messages that arrived before sendToActor was set; guarded by Coordinators.mu
+	ticks         int               // ticks since the saga started; guarded by Coordinators.mu
 	panics        int
 	fenced        bool // The node may no longer serve.
 	blocked       *saga.Blocked
-	offers        []*engine.SagaResponse // additional keys offered to its waiter while it ran; guarded by n.mu
+	// Additional keys offered to its waiter while it ran; guarded by Coordinators.mu.
+	offers []*engine.SagaResponse
 
 	loopState
 }
@@ -51,7 +52,7 @@ func (c *instance) Start(send func(message any)) {
 	}
 }
 
-// enqueue sends a message to the actor or event loop that runs the saga. The caller must hold n.mu.
+// enqueue sends a message to the actor or event loop that runs the saga. The caller must hold Coordinators.mu.
 func (c *instance) enqueue(message any) {
 	switch {
 	case c.driver != nil:

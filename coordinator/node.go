@@ -28,9 +28,9 @@ type Node struct {
 	o        Options
 	handlers []engine.Handler
 	coldKeys int64
-	// The state of failed primaries that this node has succeeded; used by ApplyTopology.
+	// promoted holds the recovered state of each failed primary that this node has replaced. ApplyTopology uses it.
 	promoted map[topology.IncarnationID]*RecoveredState
-	// The shards were loaded from a file, and no topology has been applied yet.
+	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.
 	preloaded bool
 }
 
@@ -50,14 +50,14 @@ type Options struct {
 	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
 	// shard.PrefetchMinKeys, and -1 means always.
 	ColdKeys int
-	// Log receives the shards' changes. It may be nil. If it is asleep, EnableLog activates it.
+	// Log receives the shards' changes. It may be nil. If it starts out disabled, EnableLog enables it.
 	Log *changelog.Log
 	// Tracking sends invalidations for client-side caching. It is nil if no client can cache keys.
 	Tracking     *engine.Tracking
 	RecoverShard func(shard int) RecoveredShard // see RecoveredShard; nil if the node has no disk
 }
 
-// Start builds the command table and, if o.Shards is not 0, starts the shards.
+// Start builds the command table and, if opts.Shards is not 0, starts the shards.
 func Start(o Options) (*Node, error) {
 	engineCommands := shard.Commands()
 	spanning := append(programs.Commands(), o.Programs...)

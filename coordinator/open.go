@@ -50,8 +50,8 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	return nil
 }
 
-// newRecorder returns the recorder for a new shard, which is nil unless invariants are enabled. It is then a shadow
-// copy that panics if the change record of a command does not match what the command did.
+// newRecorder returns the recorder for a new shard, or nil unless invariants are enabled. The recorder keeps a shadow
+// copy of the shard and panics if a command's change record does not match what the command did.
 func newRecorder() engine.Recorder {
 	if !invariants.Enabled {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// participantSets holds the node's own participants and, separately, those of each failed incarnation that the node has
-// adopted along with its shards and votes. They are kept apart because one saga may have a participant in both, of
-// which only one has prepared.
+// participantSets holds the node's own participants and one set for each adopted incarnation. A node adopts a failed
+// incarnation when it inherits that incarnation's shards and votes, and then responds on its behalf. The sets are kept
+// apart because one saga may have participants in two of them, and only one may have prepared.
 type participantSets struct {
 	local   *participant.Participants
 	adopted atomic.Pointer[map[topology.IncarnationID]*participant.Participants] // copy-on-write

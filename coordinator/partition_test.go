@@ -20,7 +20,7 @@ func (p *fakePeers) setUnreachable(millis int64) {
 	p.partitioned, p.unreachableMillis = millis > 0, millis
 }
 
-// startTicking ticks the rig's sagas until the test ends.
+// startTicking ticks the fixture's sagas until the test ends.
 func (r *rig) startTicking() {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	r.t.Cleanup(func() { close(stop); <-stopped })
@@ -56,7 +56,7 @@ func (r *rig) mset(value string) chan string {
 	return replied
 }
 
-// inDoubt partitions a node that was asked to prepare, and returns that request once the local key is in doubt.
+// makeInDoubt partitions a node that was asked to prepare, and returns that request once the local key is in doubt.
 func (r *rig) inDoubt(p *fakePeers) (run *engine.SagaRequest) {
 	r.t.Helper()
 	replied := r.mset("1")

@@ -33,8 +33,8 @@ type Peers interface {
 func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 
 // sendRequest sends a request to the participant in incarnation p of a member, and returns the response if it is
-// available immediately. If there is no connection yet, the request is resent on the next tick. The driver d is the
-// calling event loop, or nil.
+// available immediately. If there is no connection yet, the request is resent on the next tick. driver is the calling
+// event loop, or nil.
 func (n *Coordinators) sendRequest(
 	d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest,
 ) *engine.SagaResponse {
@@ -51,7 +51,8 @@ func (n *Coordinators) sendRequest(
 	case failedOver:
 		m, to, o.To = successor, successor.Number, as
 	case o.Kind == engine.RequestRun:
-		// An unprepared attempt is lost with its incarnation, whatever its node has recovered.
+		// An unprepared attempt does not survive its incarnation, even if the node has restarted and recovered its
+		// data.
 		successor = topo.ByIncarnation(p)
 	}
 	switch {
@@ -79,9 +80,9 @@ func partitioned(p Peers, to topology.MemberNumber) bool {
 	return p.UnreachableMillis(to) >= connectTimeoutMillis
 }
 
-// unavailableResponse returns the response to a request for an unavailable member. That is a response of the given
-// kind, unless the member can be failed over. In that case the saga either restarts or keeps resending until the new
-// primary responds.
+// unavailableResponse returns the response to a request for an unavailable member. If the member cannot be failed over,
+// the response has the given kind. Otherwise a run request gets a response that restarts the saga, and any other
+// request gets nil, so that it is resent until the new primary responds.
 func unavailableResponse(
 	topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind,
 ) *engine.SagaResponse {

@@ -86,7 +86,7 @@ func (p *fakePeers) drain() []string {
 	return messages
 }
 
-// The shards of a peer rig, whose primaries are this node, node 2 (up), node 3 (down) and no node, respectively.
+// The shards of a peer fixture, whose primaries are this node, node 2 (up), node 3 (down) and no node, respectively.
 const (
 	localShard = iota
 	remoteShard
@@ -113,7 +113,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	return r, p
 }
 
-// nameAt returns a key that belongs to the given shard.
+// keyOnShard returns a key that belongs to the given shard.
 func (r *rig) nameAt(index int) string {
 	for i := 0; ; i++ {
 		if k := fmt.Sprint("name", i); r.node.Env.ShardOf([]byte(k)) == index {
@@ -122,7 +122,7 @@ func (r *rig) nameAt(index int) string {
 	}
 }
 
-// live registers a live saga on this node and returns a channel with the messages that it receives.
+// registerSaga registers a live saga on this node and returns a channel with the messages that it receives.
 func (r *rig) live(id engine.SagaID) chan any {
 	received := make(chan any, 100)
 	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { received <- message }}

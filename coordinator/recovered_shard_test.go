@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// onDisk returns the data of a shard with one persistent key and one that has since expired.
+// newStoredKeyspace returns the data of a shard with one persistent key and one that has since expired.
 func onDisk(r *rig) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
 	r.on(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
@@ -67,7 +67,7 @@ func TestOpenRecoveredShard(t *testing.T) {
 // A shard stays closed if the data that it should resume with is not on disk.
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	r := newTopologyRig(t, remoteAssignment)
-	// Set on the shard, which reads it.
+	// Set this on the shard's goroutine, which reads it.
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.expect(false, 0, 0)
@@ -76,7 +76,7 @@ func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 // A node that was removed from the cluster keeps its data.
 func TestRemovedNodeKeepsData(t *testing.T) {
 	r := newTopologyRig(t, localAssignment)
-	// Set on the shard, which reads it.
+	// Set this on the shard's goroutine, which reads it.
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } })
 	r.put()
 	r.next(func(d *topology.Topology) {

@@ -46,8 +46,8 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 // RestoreParticipants restores the participants of the recovered sagas as soon as all shards have been claimed.
 func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestoreParticipants(n) }
 
-// promotedState returns the recovered state of a failed primary that this node succeeds in d. It returns nil if of is
-// 0.
+// promotedState returns the recovered state of a failed primary that this node replaces in topo. It returns nil if
+// incarnation is 0.
 func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID, replicas Replicas) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || replicas == nil {
 		return r
@@ -63,7 +63,7 @@ func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID, re
 	return r
 }
 
-// DiscardUnassigned frees the recovered shards that d does not transfer from the failed incarnation to this node.
+// DiscardUnassigned frees the recovered shards that topo does not transfer from the failed incarnation to this node.
 func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
@@ -73,8 +73,8 @@ func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.Inc
 	}
 }
 
-// switchoverStates returns the shards that have been switched over to this node since the topology before, grouped by
-// previous primary.
+// switchoverStates returns the shards that were switched over to this node between prev and topo, grouped by previous
+// primary.
 func (n *Node) switchoverStates(
 	before, d *topology.Topology, replicas Replicas,
 ) map[topology.IncarnationID]*RecoveredState {

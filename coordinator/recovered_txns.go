@@ -16,7 +16,7 @@ import (
 )
 
 // RecoveredTxns holds the prepared and committed transactions found in a dead process's log. That process was either
-// this node's previous incarnation or a failed primary that this node has succeeded. Its participants are restored once
+// this node's previous incarnation or a failed primary that this node has replaced. Its participants are restored once
 // every shard in the log has been opened or discarded. Until then, requests to them are dropped.
 type RecoveredTxns struct {
 	incarnation topology.IncarnationID // the failed primary, or 0 for this node's previous incarnation
@@ -84,7 +84,7 @@ func (p *RecoveredTxns) addPrepared(found *replay.Prepared) error {
 	return nil
 }
 
-// RestoreShard restores the locks and changes of the transactions that were prepared on a shard. It does nothing if p
+// RestoreShard restores the locks and changes of the transactions that were prepared on a shard. It does nothing if r
 // is nil.
 func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 	if p == nil {
@@ -98,7 +98,7 @@ func (p *RecoveredTxns) RestoreShard(shard int, e *engine.Engine) error {
 	return nil
 }
 
-// ShardDone records that a shard has been opened or never will be. It does nothing if p is nil.
+// ShardDone records that a shard has been opened or never will be. It does nothing if r is nil.
 func (p *RecoveredTxns) ShardDone(shard int) {
 	if p == nil {
 		return
@@ -132,7 +132,7 @@ func (n *Coordinators) Outcomes() (all []changelog.Saga) {
 var makers = shard.Makers()
 
 // RestoreParticipants restores the participants as soon as no shard is pending. For this node's previous incarnation,
-// call it before n is used for anything else.
+// call it before the Coordinators are used for anything else.
 func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 	all := map[topology.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
 	for _, txn := range p.prepared {
@@ -164,13 +164,13 @@ func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 			all[of].Resume()
 		}
 		n.AdoptWithoutVotes(p.incarnation)
-		p.committed = nil // The participants have them now, and p stays reachable for the life of the process.
+		p.committed = nil // The participants have them now, and r stays reachable for the life of the process.
 	})
 }
 
-// AdoptWithoutVotes makes the node respond on behalf of the incarnations that it inherited with the given log but for
-// which that log holds no votes. Call it only after this or a previous incarnation has read that log. Before that, a no
-// vote could contradict a logged prepare record.
+// AdoptWithoutVotes adopts the incarnations that this node inherited through the given log but for which that log holds
+// no votes, so that the node responds on their behalf. Call it only after this or a previous incarnation has read that
+// log. Before that, a no vote could contradict a logged prepare record.
 func (n *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {

@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// A node that succeeds two failed incarnations at once responds for each only after it has read that one's log, which
-// may hold votes.
+// A node that replaces two failed incarnations at once responds for each only after it has read that incarnation's log,
+// which may hold votes.
 func TestTwoSimultaneousFailovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()

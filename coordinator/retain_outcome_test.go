@@ -32,7 +32,7 @@ func (h *manualPort) respond(from topology.IncarnationID, a engine.SagaResponse)
 	h.HandleResponse(&a)
 }
 
-// ticks lets time pass and returns the number of eras that have passed.
+// advanceEras runs ten ticks and returns the number of eras that passed.
 func (h *manualPort) ticks() uint32 {
 	eras := &h.r.node.Env.Eras
 	first := eras.Current()
@@ -43,7 +43,7 @@ func (h *manualPort) ticks() uint32 {
 	return eras.Current() - first
 }
 
-// change applies a topology that f has modified.
+// changeTopology applies a topology that f has modified.
 func (r *rig) change(f func(*topology.Topology)) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
@@ -51,7 +51,7 @@ func (r *rig) change(f func(*topology.Topology)) {
 	r.node.ApplyTopology(&d, nil)
 }
 
-// preparedThree returns a saga that has asked three other nodes to prepare.
+// newSagaWithThreeParticipants returns a saga that has asked three other nodes to prepare.
 func preparedThree(t *testing.T) (*manualPort, *fakePeers) {
 	r, p := newPeerRig(t)
 	r.change(func(d *topology.Topology) {

@@ -27,7 +27,7 @@ type Runtime interface {
 	RunOnShard(shard int, f func(*engine.Engine))
 	// Spawn runs a saga that is not driven by an event loop.
 	Spawn(s Saga)
-	// Log returns the node's change log, or nil if there is none or it is asleep.
+	// Log returns the node's change log, or nil if there is none or it is disabled.
 	Log() *changelog.Log
 	// Now returns the node's wall-clock time in Unix milliseconds.
 	Now() int64
@@ -79,7 +79,7 @@ func (h participantHost) Prefetch(id engine.SagaID, work []engine.Work) int {
 // SendResponse implements participant.Host.
 func (h participantHost) SendResponse(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
-// SendRequest implements participant.Host.
+// SendQuery implements participant.Host.
 func (h participantHost) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
 	if m, _ := h.n.env.Topology.Load().Successor(to); m != nil {
 		o.Now = h.n.runtime.Now()
@@ -120,7 +120,7 @@ func (h participantHost) AnyMemberMissing() bool {
 // Log implements participant.Host.
 func (h participantHost) Log() *changelog.Log { return h.n.runtime.Log() }
 
-// memberStatus returns the status of a member's current incarnation. A nil m is one that the topology does not list
+// memberStatus returns the status of a member's current incarnation. m is nil if the topology does not list the member
 // yet.
 func (h participantHost) memberStatus(d *topology.Topology, m *topology.Member) participant.Status {
 	switch {

@@ -31,9 +31,9 @@ type Replicas interface {
 	Retain(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
 
-// ApplyTopology installs a new topology. It opens the shards whose primary this node is, at their new epochs, and
-// closes all others. If d is not newer than the current topology, it does nothing and returns false. It must not be
-// called concurrently. replicas is nil if the node does not replicate.
+// ApplyTopology installs a new topology. It opens the shards for which this node is the primary, at their new epochs,
+// and closes all others. If topo is not newer than the current topology, it does nothing and returns false. It must not
+// be called concurrently. replicas is nil if the node does not replicate.
 func (n *Node) ApplyTopology(d *topology.Topology, replicas Replicas) bool {
 	before := n.Env.Topology.Load()
 	if !n.Env.Topology.Advance(d) {
@@ -56,8 +56,8 @@ func (n *Node) ApplyTopology(d *topology.Topology, replicas Replicas) bool {
 			h.Send(shard.Func(func(e *engine.Engine) { n.closeShard(h, e, primary, handed, replicas) }))
 		}
 	}
-	// This must precede failovers, which consume the replica. It must follow the closing of shards, because local
-	// replicas of other nodes may wait for that.
+	// Switchovers must be accepted before failovers, because a failover consumes the replica. They must be accepted
+	// after shards are told to close, because this node's replicas of other nodes may wait for those shards to close.
 	handed := n.switchoverStates(before, d, replicas)
 	for _, f := range d.PreviousIncarnations { // Even an incarnation without shards may have prepared transactions.
 		if f.Member == d.Self {
@@ -94,16 +94,16 @@ type shardArrival struct {
 	promoted  *RecoveredState // the state of the previous primary after a failover or switchover, or nil
 }
 
-// openShard opens a shard whose primary this node has become. The shard starts with recovered data, with data imported
-// by a move, or empty.
+// openShard opens a shard for which this node has become the primary. The shard starts with recovered data, with data
+// imported by a move, or empty.
 //
 // If expected data is missing, the shard stays closed and clients get errors, because an empty shard would return wrong
-// results. That cannot happen as long as only the source proposes to commit a move, it does so only once the target
-// holds everything, and nodes report only what is on their disks. The remedy is to restart the node, after which the
-// catalog treats the data as lost.
+// results. Three invariants should prevent that: only the source proposes to commit a move, it does so only once the
+// target holds all data, and nodes report only what is on their disks. The remedy is to restart the node, after which
+// the catalog treats the data as lost.
 //
-// The epoch may be over by the time that this runs on the shard. The shard then stays as it is, and the message for the
-// newer topology follows.
+// If the assignment's epoch has been superseded by the time this runs, the shard is left as it is, because the message
+// for the newer topology follows.
 func (n *Node) openShard(h *shard.Handle, e *engine.Engine, a shardArrival) {
 	if n.Env.Topology.Load().Assignments[h.Index].Epoch != a.Epoch {
 		if a.SourceMoveID != 0 && e.Importing(a.SourceMoveID) {

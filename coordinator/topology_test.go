@@ -12,13 +12,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// topologyRig is a node whose only shard goes through a series of assignments.
+// topologyFixture is a node whose only shard goes through a series of assignments.
 type topologyRig struct {
 	*rig
 	d topology.Topology
 }
 
-// newTopologyRig returns node 1 of a two-node cluster, whose shard has the assignment p.
+// newTopologyFixture returns node 1 of a two-node cluster, whose shard has the assignment p.
 func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
 	r := &topologyRig{rig: newRig(t, 1)}
 	r.d = topology.Topology{
@@ -31,7 +31,7 @@ func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
 	return r
 }
 
-// next applies the next topology, as modified by f.
+// applyNext applies the next topology, as modified by f.
 func (r *topologyRig) next(f func(d *topology.Topology)) {
 	d := r.d
 	d.Epoch++
@@ -160,7 +160,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 	}
 }
 
-// A shard that was on another node without this node's knowledge does not reopen with its old data.
+// If this node missed a move away and back, the shard discards its stale data.
 func TestShardDiscardsStaleData(t *testing.T) {
 	r := newTopologyRig(t, localAssignment)
 	r.put()
@@ -170,7 +170,7 @@ func TestShardDiscardsStaleData(t *testing.T) {
 	r.expect(true, 8, 1)
 }
 
-// applyAtOnce applies several topologies before the shard gets to run.
+// applyBatch applies several topologies before the shard gets to run.
 func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]

@@ -12,9 +12,10 @@ import (
 // portOffsets gives the distance of each default port from the client port. With client port 6379 the ports are 7579,
 // 7946 (memberlist's usual port), 8609, 8729 and 9121 (redis_exporter's).
 //
-// The offsets are at least 120 apart, so the ports of nodes whose client ports are closer than that never collide. No
-// two differ by a round number, so neither do those of nodes at 7000 and 8000. They are small, so client ports up to
-// 23636 stay clear of Sentinel's 26379, and those up to 30025 stay below Linux's ephemeral ports.
+// The offsets are at least 120 apart, so two nodes whose client ports differ by less than 120 never collide. No two
+// offsets differ by a round number, so nodes on ports such as 7000 and 8000 do not collide either. The offsets are
+// small: derived ports stay below Sentinel's 26379 for client ports up to 23636, and below Linux's ephemeral range for
+// client ports up to 30025.
 var portOffsets = map[string]int{
 	"cluster-mode-port": 1200, "gossip-port": 1567, "actor-port": 2230, "peer-port": 2350, "console-port": 2742,
 }

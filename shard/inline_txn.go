@@ -24,7 +24,7 @@ type InlineTxn struct {
 	writes   bool               // the transaction may write, so its steps are journaled
 	journals []keyspace.Journal // by shard
 
-	after  uint64        // the log position that the reply depends on; see reply.Writer.After
+	after  uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
 	events engine.Events // in order, to be published once the record is in the log
 
 	// These buffers are kept between transactions to avoid allocations.
@@ -129,7 +129,7 @@ func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) 
 	return true
 }
 
-// collectEffects takes over the log dependency and the events of a step that has replied to out.
+// collectEffects adds a step's log dependency and keyspace events to the transaction. out holds the step's reply.
 func (t *InlineTxn) collectEffects(e *engine.Engine, out *reply.Writer) {
 	if e.Changelog() != nil {
 		t.after = max(t.after, out.After)

@@ -186,7 +186,7 @@ const (
 	maxFailedAttempts = 64
 	// maxFullPasses limits the passes over all shards that find candidates but lead to no eviction.
 	maxFullPasses = 3
-	// fullPassLockAttempts is how many times such a pass tries to lock a busy shard.
+	// fullPassLockAttempts is how many times a pass over all shards tries to lock a busy shard.
 	fullPassLockAttempts = 100
 	lockRetryDelay       = 50 * time.Microsecond
 )

@@ -331,7 +331,7 @@ func TestAbortedMove(t *testing.T) {
 	m.checkTargetEqualsSource()
 }
 
-// TestMoveOfLargeValues is like TestMoveOfEverything, but for a single large value in small chunks.
+// TestMoveOfLargeValues is like TestMoveOfAllTypes, but for a single large value in small chunks.
 func TestMoveOfLargeValues(t *testing.T) {
 	slowtest.Skip(t)
 	element := func(m *mover) string {

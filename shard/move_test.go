@@ -174,7 +174,7 @@ func (m *mover) text() string {
 	return fmt.Sprint("v", m.rand.Intn(1000))
 }
 
-// line returns a random command on one key.
+// randomCommand returns a random command on one key.
 func (m *mover) line() []string {
 	if m.generator != nil {
 		return m.generator()
@@ -235,7 +235,7 @@ func (m *mover) stream(key string) []string {
 	return []string{"XADD", key, "MAXLEN", "300", "*", m.pick("f", "e"), m.text()}
 }
 
-// many returns a command with several elements, occasionally enough to make the value large.
+// multiElementCommand returns a command with several elements, occasionally enough to make the value large.
 func (m *mover) many(name, key string, width int, text func() string) []string {
 	line := []string{name, key}
 	n := 1 + m.rand.Intn(4)

@@ -101,7 +101,7 @@ func (a *Prefetcher) prefetchTasks(depth int) {
 }
 
 // FetchWork prefetches for the first few tasks of a saga and for their keys, and returns the number of tasks that it
-// covered. Work without steps stands for a task that ends the saga.
+// covered. An element of work that has no steps represents a task that ends the saga.
 func (a *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engine.Work) (n int) {
 	for n < min(len(work), MaxPrefetch) && (n == 0 || len(a.list)+len(work[n].Steps) <= MaxPrefetch) {
 		w := &work[n]

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// ErrGone means that the shard is no longer on this node, or that its data has been replaced.
+// ErrShardMoved means that the shard is no longer on this node, or that its data has been replaced.
 var ErrGone = errors.New("the shard is on another node")
 
 // SnapshotOptions configures Handle.Snapshot.
@@ -54,7 +54,7 @@ const (
 )
 
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
-// error is ErrGone or comes from ctx or c.Write.
+// error is ErrShardMoved or comes from ctx or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, c SnapshotOptions) error {
 	p := snapshotRun{SnapshotOptions: c, h: h}
 	if p.Sleep == nil {

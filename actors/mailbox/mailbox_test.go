@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/mailbox"
 )
 
-// counting is an actor that counts messages and panics if it runs concurrently with itself.
+// countingActor counts messages and panics if it runs concurrently with itself.
 type counting struct {
 	inside  atomic.Int32
 	total   int // written only by the lock holder

@@ -84,7 +84,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// sees describes the named member as m sees it, or returns "" if m does not know it.
+// memberView describes the named member as m sees it, or returns "" if m does not know it.
 func sees(m *Membership, name string) string {
 	for _, member := range m.Members() {
 		if member.Name == name {

@@ -42,7 +42,8 @@ func newTransport(c *Config, port int, logger *log.Logger, r *logAdapter) (*tran
 		return nil, err
 	}
 	t := &transport{NetTransport: inner, streams: make(chan net.Conn), logs: r}
-	// Any recipient will do, because everything after the handshake is encrypted and a relay gains nothing.
+	// The recipient is not checked, because everything after the handshake is encrypted, so an attacker gains nothing
+	// by relaying it.
 	t.auth = nodeauth.Server{Secret: c.Secret, Purpose: nodeauth.Gossip, IsRecipient: func(string) bool { return true }}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	go t.acceptLoop()

@@ -196,8 +196,8 @@ type StoredShard struct {
 	Epoch, MoveID uint64
 }
 
-// Matches reports whether k, found on the primary's disk, is the shard's current data. If so, no other node can have
-// changed the shard since.
+// Matches reports whether stored, found on the primary's disk, is the shard's current data. If so, no other node can
+// have changed the shard since it was stored.
 func (a *Assignment) Matches(k StoredShard) bool {
 	if k.Epoch == 0 {
 		return k.MoveID != 0 && k.MoveID == a.SourceMoveID
@@ -293,7 +293,8 @@ func (m *Member) knowsCommand(command uint16) bool {
 	return at < len(m.Commands) && m.Commands[at]&(1<<(command%8)) != 0
 }
 
-// ByIncarnation returns the member whose current incarnation is p, or nil if p has ended or is not yet known.
+// ByIncarnation returns the member whose current incarnation is id, or nil if that incarnation has ended or is not yet
+// known.
 func (d *Topology) ByIncarnation(p IncarnationID) *Member {
 	for i := range d.Members {
 		if d.Members[i].IncarnationID == p && p != 0 {
@@ -303,10 +304,10 @@ func (d *Topology) ByIncarnation(p IncarnationID) *Member {
 	return nil
 }
 
-// Successor returns the member that is responsible for the prepared transactions of incarnation p, and the ID under
-// which it resolves them. While p runs, that is p itself. After a restart from disk, it is the member's current
-// incarnation. After a failover, it is the promoted member, acting under a separate ID. The member is nil if there is
-// no successor or p is not yet known.
+// Successor returns the member that is responsible for the prepared transactions of incarnation id, and the ID under
+// which it resolves them. While the incarnation runs, it is its own successor. After a restart from disk, the successor
+// is the member's current incarnation. After a failover, it is the promoted member, acting under a separate ID. The
+// member is nil if there is no successor or id is not yet known.
 func (d *Topology) Successor(p IncarnationID) (m *Member, as IncarnationID) {
 	if m := d.ByIncarnation(p); m != nil {
 		return m, p
@@ -355,7 +356,7 @@ func (d *Topology) FaultTolerance() int {
 	return least
 }
 
-// IncarnationEnded reports whether incarnation p has ended. Its data may have survived; see Successor. The result is
+// IncarnationEnded reports whether incarnation id has ended. Its data may have survived; see Successor. The result is
 // false for an incarnation that is newer than this topology.
 func (d *Topology) IncarnationEnded(p IncarnationID) bool {
 	const half = (MaxIncarnationID + 1) / 2 // IDs wrap around, so compare them modulo the range.
@@ -390,7 +391,7 @@ func SingleNode(slots *Slots) *Topology {
 // Store holds a node's latest Topology. It is safe for concurrent use.
 type Store struct{ current atomic.Pointer[Topology] }
 
-// NewStore returns a Store that holds d.
+// NewStore returns a Store that holds topo.
 func NewStore(d *Topology) *Store {
 	s := &Store{}
 	s.current.Store(d)
@@ -400,10 +401,10 @@ func NewStore(d *Topology) *Store {
 // Load returns the latest topology.
 func (s *Store) Load() *Topology { return s.current.Load() }
 
-// Reset stores d regardless of its epoch. A node uses it to install its initial topology.
+// Reset stores topo regardless of its epoch. A node uses it to install its initial topology.
 func (s *Store) Reset(d *Topology) { s.current.Store(d) }
 
-// Advance stores d if it is newer than the current topology, and reports whether it did.
+// Advance stores topo if it is newer than the current topology, and reports whether it did.
 func (s *Store) Advance(d *Topology) bool {
 	for {
 		old := s.current.Load()

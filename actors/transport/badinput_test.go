@@ -133,7 +133,7 @@ func TestRecordedBytes(t *testing.T) {
 	checkHealthy(t, b, c) // Use c, because the corrupted replays may have advanced a's sequence numbers.
 }
 
-// hostile opens a stream on which the test can send arbitrary Proto.Actor messages.
+// openRawStream opens a stream on which the test can send arbitrary Proto.Actor messages.
 func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(connect),

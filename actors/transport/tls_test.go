@@ -26,7 +26,7 @@ func authority(t testing.TB, name string) KeyPair {
 	return ca
 }
 
-// files writes a node's TLS files, with a certificate issued by one CA and another CA to trust.
+// writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its key, and trusted as the CA.
 func files(t testing.TB, dir string, by, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
 	pair, err := NewCertificate(by, hosts...)

@@ -141,7 +141,7 @@ func (n *node) echo(t testing.TB, addr string) {
 	t.Fatalf("%s did not respond: %v", addr, err)
 }
 
-// eventually waits until holds returns true.
+// eventually waits until cond returns true.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for until := time.Now().Add(20 * time.Second); !holds(); time.Sleep(5 * time.Millisecond) {

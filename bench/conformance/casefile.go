@@ -54,10 +54,10 @@ type Step struct {
 	Repeat int // number of times to send the command; 0 means once
 }
 
-// A shape describes how a reply is normalized for comparison. The zero value leaves the reply unchanged.
+// A normalization describes how a reply is transformed before comparison. The zero value leaves the reply unchanged.
 type shape struct {
 	unordered, pairs, mask, size, scanall bool
-	near, slack                           int64 // used only if slack > 0
+	near, slack                           int64 // used only if tolerance > 0
 	grep, hide                            *regexp.Regexp
 	capture                               string
 }

@@ -17,9 +17,9 @@ import (
 
 const (
 	replyTimeout      = 10 * time.Second       // a reply that takes longer is reported as missing
-	blockTimeout      = 500 * time.Millisecond // how long async waits for its client to block
+	blockTimeout      = 500 * time.Millisecond // how long an async step waits for its client to block
 	disconnectTimeout = 200 * time.Millisecond // how long to wait for the previous case's connections to close
-	pendingWait       = 20 * time.Millisecond  // how long pending waits for a reply
+	pendingWait       = 20 * time.Millisecond  // how long a pending step waits for a reply
 	pollInterval      = time.Millisecond
 	maxScanCalls      = 100_000 // fails a scan whose cursor never returns to 0
 )
@@ -359,7 +359,7 @@ func (s *session) clientsInfo(field string) (int, error) {
 	}
 	m := infoField[field].FindSubmatch(v.Text)
 	if m == nil {
-		return 0, nil // the target lacks the field, so async waits for blockTimeout
+		return 0, nil // the target lacks the field, so an async step waits for the full blockTimeout
 	}
 	return strconv.Atoi(string(m[1]))
 }

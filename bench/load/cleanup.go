@@ -19,7 +19,7 @@ const deleteKeysTimeout = 3 * time.Minute
 type sentCommand struct {
 	args     []string
 	shape    workload.Shape
-	standard bool // redis-benchmark may have sent its own variant of it
+	standard bool // redis-benchmark may have run its equivalent built-in test instead
 }
 
 // recordKeys records the commands of a workload, so that deleteKeys can find their keys.

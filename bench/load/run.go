@@ -15,7 +15,7 @@ import (
 )
 
 // spareClients is the number of connections that a peer must accept in addition to the load: control connections,
-// prefill connections, and liveness checks during redis-benchmark.
+// prefill connections, and liveness checks while redis-benchmark runs.
 const spareClients = 100
 
 // Run runs the benchmark that cfg describes. It writes the table to stdout, progress to stderr, and the JSON report and

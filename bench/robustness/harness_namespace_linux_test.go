@@ -14,7 +14,8 @@ import (
 // namespaceEnv names the variable that tells a child process which test it is running inside a network namespace.
 const namespaceEnv = "ROBUSTNESS_NETWORK_OF"
 
-// namespaceTimeout limits such a test, which may check several histories on a busy machine.
+// namespaceTimeout is the time limit for a test that runs in a network namespace. Such a test may check several
+// histories on a busy machine.
 const namespaceTimeout = 10 * checkerTimeout
 
 // runInNetworkNamespace reruns the current test in a child process with its own empty network namespace. It reports

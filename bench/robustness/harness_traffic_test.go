@@ -36,7 +36,7 @@ type traffic struct {
 	aborted   atomic.Int64 // EXECs that aborted although no watched key was modified
 }
 
-// A trafficClient is one client of a traffic, with the data that it expects to find.
+// A trafficClient is one client in a traffic set, with the data that it expects to find.
 type trafficClient struct {
 	*traffic
 	via     *node

@@ -137,7 +137,7 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 	}
 }
 
-// startSentinel starts a Sentinel that monitors master under the name "m". The lines in more are appended to its
+// startSentinel starts a Sentinel that monitors master under the name "m". The lines in extra are appended to its
 // configuration.
 func startSentinel(t *testing.T, master, more string) string {
 	host, port, _ := net.SplitHostPort(master)

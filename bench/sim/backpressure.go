@@ -44,7 +44,7 @@ type heldFrame struct {
 	output
 	size  int
 	wrote logRange
-	reads int // the connection's reads when the frame was queued
+	reads int // the value of gatedConn.reads when the frame was queued
 }
 
 // logRange is the range of log records that one input produced.
@@ -148,7 +148,7 @@ func (all *gatedConns) held() (bytes int64) {
 	return bytes
 }
 
-// waits reports whether any connection has held output or unread input.
+// hasPending reports whether any connection has held output or unread input.
 func (all *gatedConns) waits() bool {
 	return slices.ContainsFunc(all.all, func(o *gatedConn) bool { return len(o.frames)+len(o.unread) > 0 })
 }

@@ -78,7 +78,7 @@ func (c *client) blockTime() int64 {
 	return c.w.rng.Int64N(maxBlockTime)
 }
 
-// remote reports whether any of the keys is on another node.
+// anyRemote reports whether any of the keys is on another node.
 func (p *process) remote(keys [][]byte) bool {
 	d := p.env.Topology.Load()
 	return slices.ContainsFunc(keys, func(key []byte) bool { return !d.IsLocal(p.env.ShardOf(key)) })

@@ -217,7 +217,7 @@ func (c *client) moveElement() *op {
 	).fill(c, []string{"RPUSH", a, c.uniqueValue(), c.uniqueValue()}, []string{"LPUSH", b, c.uniqueValue()})
 }
 
-// fill sets the queued commands if o is an EXEC, and returns o.
+// withQueue sets the queued commands if o is an EXEC, and returns o.
 func (o *op) fill(_ *client, queue ...[]string) *op {
 	if o.args[0] == saga.ExecName {
 		o.queue = queue

@@ -21,7 +21,7 @@ type realCatalog struct {
 	term            uint64
 	leader          *leader // nil if there is no leader
 	leaderlessSince int64   // when the voters lost contact with the leader, or 0
-	// blackouts counts cluster-wide power losses. Each of them discards the proposals that are in flight.
+	// powerLosses counts cluster-wide power losses. Each of them discards the proposals that are in flight.
 	blackouts     int
 	doubleFailure *doubleFailure // nil unless a second failure is scheduled
 	replaced      []*node        // machines whose members have been restarted elsewhere
@@ -111,7 +111,7 @@ func (c *realCatalog) propose(p *process, e *catalog.Entry, then func(catalog.Re
 			c.w.net.send(0, p.number, func() { p.run(func() { then(r) }) })
 		}
 	}
-	// A duplicate arrives from the log of a voter that was partitioned.
+	// Simulate a late duplicate, which a voter that was partitioned may still have in its log.
 	if c.w.net.send(p.number, 0, arrive); c.w.chance(c.w.o.Faults.Duplicate) {
 		c.w.after(c.w.rng.Int64N(maxCut), arrive)
 	}

@@ -16,7 +16,7 @@ type controlPlane struct {
 	moves           uint64
 	lastIncarnation topology.IncarnationID
 	processes       map[topology.IncarnationID]*process // every process that has ever joined
-	// Makes the decisions if Options.RealCatalog is set, and is nil otherwise.
+	// catalog makes the decisions if Options.RealCatalog is set, and is nil otherwise.
 	catalog    *realCatalog
 	switchover *simpleSwitchover // the switchover in progress, or nil
 }

@@ -27,7 +27,7 @@ type storage struct {
 	recoveredTxns  *coordinator.RecoveredTxns
 	recovered      map[int]replay.Shard // shards of a previous process, held until the topology decides their fate
 	waiting        []output
-	recoveryPoints *recovery.Node // nil in worlds without blackouts
+	recoveryPoints *recovery.Node // nil in worlds without cluster-wide power losses
 	driver         *storeDriver   // if nil, the disk never fails and is synced only for recovery points
 	replicationState
 }
@@ -118,7 +118,7 @@ func (s *storage) last() uint64 {
 	return s.log.Last()
 }
 
-// gate calls leave once the log is written up to the position after.
+// gate calls send once the log is written up to position.
 func (s *storage) gate(after uint64, leave func()) {
 	if s.log == nil || after <= s.written {
 		leave()
@@ -254,7 +254,8 @@ func (s *storage) noteCommit(t *engine.Task) {
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	switch wrote, known := s.changed[id]; {
 	case o == nil || o.point == nil || o.attempt != t.Attempt:
-	case !known && s.p.w.firstPreparer(id) != nil: // Any later successor of this promoted process commits it too.
+	case !known && s.p.w.firstPreparer(id) != nil:
+		// The saga was prepared before a failover, so any later successor commits it too.
 		was := s.p.w.firstPreparer(id)
 		o.point.readOnly = o.waits
 		o.point.dependsOn(was, was.preparedAt[id])
@@ -267,7 +268,7 @@ func (s *storage) noteCommit(t *engine.Task) {
 	}
 }
 
-// dependsOn records that the entry is lost if p crashes before its log is written up to the position after.
+// dependsOn records that the entry is lost if p crashes before its log is written up to position.
 func (m *historyEntry) dependsOn(p *process, after uint64) {
 	if p.log != nil && after > p.written {
 		m.at, m.after = p, after

@@ -66,7 +66,7 @@ func (n *node) crashOrPause(mayCrash bool) {
 	}
 }
 
-// onPromotion is called when the catalog has promoted successor in place of was.
+// onPromotion is called when the catalog has promoted successor in place of failed.
 func (w *World) onPromotion(was, successor *process) {
 	if d := w.control.catalog.doubleFailure; d != nil && d.first == was {
 		if d.promoted = successor; d.target == promotedSoon {

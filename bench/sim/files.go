@@ -71,7 +71,7 @@ func (f *faultyFS) injectDiskFull(op, _ string) error {
 	return errDiskFull
 }
 
-// change runs do, which modifies the disk, unless the process has exited. If waits is set, the running job yields
+// change runs do, which modifies the disk, unless the process has exited. If yield is set, the running job yields
 // first.
 func (f *faultyFS) change(waits bool, do func() error) error {
 	if waits {

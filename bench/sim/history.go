@@ -18,7 +18,7 @@ type historyEntry struct {
 	// definite is set once the call has certainly taken effect. Until then a decision may exist, but no shard has acted
 	// on it, and it is void if it is lost along with its nodes.
 	definite bool
-	// The entry is lost if process at crashes before its log is written up to the position after.
+	// The entry is lost if proc crashes before its log is written up to position.
 	at          *process
 	after       uint64
 	wrote       bool     // A task of the saga has written.
@@ -107,7 +107,8 @@ func (w *World) check() {
 	w.expireOverdueKeys()
 	retained := w.history[:0]
 	for _, m := range w.history {
-		// A blocked call is retried.
+		// Skip a call that no shard committed and whose client saw no success. If the call blocked, its retry has a
+		// separate entry.
 		if o := m.op; o != nil && !m.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) {
 			w.trace("lost with its nodes: %v", o)
 			continue

@@ -10,13 +10,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// A blackout loses acknowledged writes, so a replay cannot determine the expected state. In worlds with blackouts, each
-// call instead appends a unique value to some lists, and the final contents of the lists show which calls survived.
+// A cluster-wide power loss loses acknowledged writes, so a replay cannot determine the expected state. In worlds with
+// that fault, each call instead appends a unique value to some lists, and the final contents of the lists show which
+// calls survived.
 
 // ledgerLists is the number of lists.
 const ledgerLists = 6
 
-// ledger records the calls, recovery points and blackouts of a world with blackouts.
+// ledger records the calls, recovery points and cluster-wide power losses of a world.
 type ledger struct {
 	w              *World
 	entries        []*ledgerEntry
@@ -39,7 +40,7 @@ type recoveryPointRecord struct {
 	began     int64
 }
 
-// lossWindow is the period from the start of a recovery point to the blackout that returned the cluster to it.
+// lossWindow is the period from the start of a recovery point to the power loss that returned the cluster to it.
 type lossWindow struct{ from, at int64 }
 
 func newLedger(w *World) *ledger {
@@ -63,7 +64,7 @@ func (l *ledger) next(c *client) *op {
 	return e.op
 }
 
-// blackout records a blackout after which the cluster returns to the given recovery point.
+// recordPowerLoss records a cluster-wide power loss, after which the cluster returns to the given recovery point.
 func (l *ledger) blackout(to catalog.RecoveryPoint) {
 	s := lossWindow{at: l.w.now}
 	for m := range maps.Values(l.recoveryPoints) { // Among recovery points with equal positions, use the latest.

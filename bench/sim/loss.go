@@ -35,8 +35,8 @@ func markShardLoss(history []*historyEntry, loss *historyEntry) {
 	}
 }
 
-// restoreLostShards temporarily restores the shards that were lost with half of the saga m before its linearization
-// point. It returns a function that undoes this.
+// restoreLostShards temporarily restores the shards that held half of the entry's saga and were lost before its
+// linearization point. It returns a function that undoes this.
 func (r *reference) restoreLostShards(m *historyEntry) (undo func()) {
 	present := map[int][]savedKey{}
 	for i, loss := range m.localShards { // Iteration order does not matter.

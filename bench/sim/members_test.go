@@ -2,7 +2,7 @@ package sim
 
 import "github.com/troupedb/troupe/shard/storage/persist"
 
-// memberKinds are worlds with the real catalog whose members suffer more than one simple failure at a time.
+// memberScenarios use the real catalog, and their members suffer more than one simple failure at a time.
 var memberKinds = []worldKind{
 	{"rf3", 6,
 		"SecondFailures PromotedFailures LeaderFailures Extended Held Unshared Failovers FullSyncs Recovered Moved",

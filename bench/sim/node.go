@@ -36,7 +36,8 @@ type process struct {
 	incarnation uint64
 	dead        bool
 
-	// When it woke from a freeze, after which its lease may outlast a failover; 0 if never frozen.
+	// thawedAt is when the process woke from a freeze, or 0 if it was never frozen. After a freeze, its lease may still
+	// be valid although it has been failed over.
 	thawed     int64
 	heartbeats uint64        // the number of heartbeats sent
 	lease      catalog.Lease // measured by the node's monotonic clock

@@ -5,7 +5,7 @@ package sim
 // command.
 const partitionReplyTimeout = 13_000
 
-// partitionKinds are worlds with a lasting partition between just two nodes.
+// partitionScenarios have a lasting partition between just two nodes.
 var partitionKinds = []worldKind{
 	{"partition", 6, "Cuts VoteRequests Unknown Failed Handoffs Batches Workspaces",
 		partitioned(Faults{}, partitionReplyTimeout)},

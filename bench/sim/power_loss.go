@@ -11,9 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// In worlds with blackouts, disks are synced only for recovery points. Each process has a recovery.Node, and the
-// catalog's leader takes these through the same steps as recovery.RunLeader. A blackout preserves the synced data of
-// each disk and an arbitrarily torn part of the rest. Nodes restart in any order and return to the last recovery point.
+// In worlds with cluster-wide power losses, disks are synced only for recovery points. Each process has a
+// recovery.Node, and the catalog's leader takes these through the same steps as recovery.RunLeader. A power loss
+// preserves the synced data of each disk and an arbitrarily torn part of the rest. Nodes restart in any order and
+// return to the last recovery point.
 
 const (
 	recoveryPointInterval = 500
@@ -124,8 +125,8 @@ func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	}
 }
 
-// blackout cuts the power of all machines. It does nothing unless the last recovery point covers every process, because
-// a transaction may be torn otherwise, which is a documented limitation.
+// powerOffCluster cuts the power of all machines. It does nothing unless the last recovery point covers every process,
+// because a transaction may be torn otherwise, which is a documented limitation.
 func (w *World) blackout() {
 	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()

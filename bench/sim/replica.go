@@ -12,9 +12,9 @@ import (
 )
 
 // With the real catalog and replication, a process streams its log to replicas by the rules of package replication. It
-// runs a full sync while it serves. It gates its output on a replica from before the catalog adds the replica until
-// after the catalog has removed it. It removes a replica that is unresponsive. Unlike in production, a broken link is
-// never resumed, and the replica gets another full sync instead.
+// keeps serving during a full sync, and removes a replica that is unresponsive. Output waits for a replica whenever the
+// catalog might list it as in sync. Unlike in production, a broken link is never resumed, and the replica gets another
+// full sync instead.
 
 const (
 	replicationTick = 20
@@ -42,7 +42,7 @@ type replicaSender struct {
 	inSync         bool           // The catalog lists the replica as in sync.
 	switchBackOnly bool           // The replica is synced only so that it can take its own shards back.
 	removing       bool           // The replica is being removed.
-	epochs         map[int]uint64 // its shard epochs when it last held all shards
+	epochs         map[int]uint64 // the replica's shard epochs when it last held all shards
 	until          int64          // the deadline of the awaited response, or 0
 	sync           *fullSync      // nil unless a shard is being synced
 }
@@ -142,7 +142,7 @@ func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 		switch s := p.shard(i); {
 		case d.IsLocal(i) && !o.shouldReplicate(&d.Assignments[i]), o.switchBackOnly && !d.IsLocal(i):
 		case s.engine.Closed() && (d.IsLocal(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
-			return // The shard is about to open, and the log does not carry all of it.
+			return // The shard is about to open, and its existing keys are not in the log.
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
 			all = append(all, topology.StoredShard{Shard: i, Epoch: has[i]})
@@ -169,7 +169,7 @@ func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 	p.log.Barrier(func(uint64) { o.gatesOutput = true })
 }
 
-// full reports whether the replica's node is out of memory.
+// outOfMemory reports whether the replica's node is out of memory.
 func (o *replicaSender) full() bool { return !o.p.w.faultsStopped && o.p.w.now < o.to.node.fullUntil }
 
 // syncNextChunk sends the next chunk of a shard, as standby.FullSync does.
@@ -206,7 +206,7 @@ func (o *replicaSender) reportInSync(all []topology.StoredShard) {
 		})
 		return
 	}
-	// It counts as a surviving replica until the other replicas hold the shards too.
+	// Register it as a surviving replica of the promoted shards until the other replicas hold them too.
 	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacksPromotedShard(d, o.at) {
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
@@ -222,7 +222,7 @@ func (o *replicaSender) incarnation() catalog.IncarnationRef {
 	return catalog.IncarnationRef{ID: memberID(o.at.Member), Incarnation: o.to.incarnation}
 }
 
-// compare sends the replica the digests of a random shard's non-empty slots, as standby.SendDigest does.
+// compareDigests sends the replica the digests of a random shard's non-empty slots, as standby.SendDigest does.
 func (o *replicaSender) compare() {
 	p := o.p
 	if s := p.shards[p.w.rng.IntN(len(p.shards))]; s != nil && !s.engine.Closed() && !s.engine.AnyLocked() {
@@ -238,7 +238,8 @@ func (o *replicaSender) compare() {
 func (o *replicaSender) remove() {
 	p, c := o.p, o.p.w.control.catalog
 	if !o.removing {
-		// Unlike production, this removes a replica because of the primary's own pause, so it counts as a link failure.
+		// The simulator may drop a replica because the primary paused. Production does not, so count it as a link
+		// failure.
 		if o.unacked > 0 && p.node.pausedUntil > o.since {
 			p.w.Stats.BrokenLinks++
 		}

@@ -96,8 +96,8 @@ func (l *replicationLink) backpressured() bool { return l.replica != nil && l.re
 
 // unresponsive reports whether the link is broken or the replica has stopped acknowledging.
 func (l *replicationLink) unresponsive() bool {
-	// Production does not count the primary's own pause. Counting it here would drop the replica just as the node
-	// fails.
+	// Exclude the primary's own pause from the timeout, as production does. Otherwise a replaced process would drop its
+	// replica just as it fails.
 	if n := l.from.node; n.replaced {
 		l.since = max(l.since, min(n.pausedUntil, n.w.now))
 	}
@@ -169,8 +169,8 @@ func (r *replica) apply(frame []byte) {
 	}
 }
 
-// query is like roundTrip, but f runs only after the replica has applied all earlier frames. If needs is not nil, f
-// also waits for the replica that needs returns.
+// query is like roundTrip, but f runs only after the replica has applied all earlier frames. If dependsOn is not nil, f
+// also waits for the replica that it returns to catch up.
 func (l *replicationLink) query(needs func() *replica, f func(r *replica) func()) {
 	l.roundTrip(func(r *replica) func() {
 		var answer func()

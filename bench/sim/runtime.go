@@ -195,7 +195,7 @@ func (l peerLinks) handleRequest(s *peerConn, b []byte) {
 	scribble(parsed)
 }
 
-// scribble overwrites a request, to expose code that keeps using the request's memory after it may have been reused.
+// poison overwrites a request, to expose code that keeps using the request's memory after it may have been reused.
 func scribble(o *engine.SagaRequest) {
 	for i := range o.Work {
 		w := &o.Work[i]

@@ -103,7 +103,7 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command) (top []*co
 	return top
 }
 
-// has reports whether clients can call the named command.
+// hasCommand reports whether clients can call the named command.
 func (s *Setup) has(name string) bool { return s.table.Lookup([]byte(name)) != nil }
 
 // shardSeed seeds the shards' hash functions. No check depends on its value.

@@ -109,7 +109,7 @@ func (s *shardNode) tick() {
 // The bound is no longer checked once any clock has jumped.
 type clockBound struct {
 	known    bool
-	maxAhead int64 // as of the time at
+	maxAhead int64 // the shard's lead over true time when the bound was set
 	at       int64
 }
 
@@ -185,7 +185,7 @@ func (s *shardNode) runTask(t *engine.Task) {
 	case !s.p.superseded || o == nil || o.at == s.p:
 		w.noteCommit(t.Saga, t.Attempt)
 		s.p.noteCommit(t)
-	default: // The successor decides, unless it receives this record.
+	default: // The process has been failed over, so this commit counts only if its record reaches the successor.
 		defer func(c lateCommit) {
 			c.position = s.p.last()
 			s.p.lateCommits = append(s.p.lateCommits, c)

@@ -23,13 +23,13 @@ var (
 	traceFailures = flag.Bool("trace-failures", false, "log a trace of each world that fails")
 )
 
-// allFaults enables all common faults. They hit several nodes at once if the nodes keep their data.
+// allFaults enables all common faults. Several nodes may fail at once if their data survives the failure.
 var allFaults = Faults{
 	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03,
 	Move: 0.05, Skew: 2000,
 }
 
-// worldKind is a family of worlds, with one world for each seed.
+// A scenario generates one simulation for each seed.
 type worldKind struct {
 	name   string
 	shards int

@@ -74,7 +74,7 @@ func (a *controlPlane) failOver(m *topology.Member) {
 	a.w.Stats.Failovers++
 	a.w.trace("node %d is promoted in place of incarnation %d of node %d", successor.Number, m.IncarnationID, m.Number)
 	was.supersede()
-	// This applies even if the process is still alive, because a saga may run again on the new primary.
+	// Discard unreplicated history even if the process is still alive, because a saga may run again on the new primary.
 	was.discardHistoryAfter(was.written)
 	for i := range a.topo.Assignments {
 		s := &a.topo.Assignments[i]
@@ -127,7 +127,7 @@ func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace
 	s.engine.Adopt(data, changelog.Retained, s.p.clock())
 }
 
-// recoveredState returns the state that p has recovered from a failed process whose shards it took over.
+// recoveredState returns the state that p recovered from a failed process when it was promoted in its place.
 func (p *process) recoveredState(of topology.IncarnationID) *coordinator.RecoveredState {
 	if r := p.promoted[of]; r != nil {
 		return r

@@ -11,7 +11,7 @@ import (
 
 // MachineFaults are the faults of worlds with the real catalog and disks.
 type MachineFaults struct {
-	// Blackout is the probability per faultTick that all machines lose power.
+	// ClusterPowerLoss is the probability per faultTick that all machines lose power.
 	Blackout float64
 	// Disk, if not nil, makes stores sync and write checkpoints on unreliable disks.
 	Disk *DiskFaults
@@ -231,8 +231,8 @@ func (d *storeDriver) step() {
 	d.wait(w.delay())
 }
 
-// crash leaves the disk as the death of the process would, and returns the end of the recovered log. That must not be
-// before the commit position, safe.
+// crash leaves the disk as the death of the process would, and returns the end of the recovered log. It fails the run
+// if the log ends before the position committed.
 func (d *storeDriver) crash(safe uint64) (end uint64) {
 	if d == nil {
 		return safe

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// checkpointKinds are the worlds whose stores sync and write checkpoints.
+// checkpointScenarios have stores that sync and write checkpoints.
 var checkpointKinds = []worldKind{
 	{"checkpoints", 6,
 		"Rounds Interrupted Resumed DiskFull SlowSyncs Torn Digests Flips Recovered Moved Pauses Cuts Panics",
@@ -31,8 +31,8 @@ var checkpointKinds = []worldKind{
 			})},
 }
 
-// count returns how many seeds of a kind to run. Kinds with checkpoints and memberKinds are slower, so they get fewer
-// by default.
+// count returns how many seeds of a scenario to run. Scenarios with checkpoints and memberScenarios are slower, so they
+// get fewer by default.
 func (k *worldKind) count() int {
 	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
 	if *seeds == minCoverageSeeds && (members || k.make(0).Faults.Disk != nil) {

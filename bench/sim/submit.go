@@ -97,7 +97,8 @@ func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
 		o.point.definite = true
 		w.Stats.Commits++
 		w.postponeUntilLoss(o)
-		// A process aborted the saga and died before logging the abort. Reads on that process may have come first.
+		// A process aborted the saga and died before logging the abort. Reads on that process may have seen the data
+		// without the saga, so move its linearization point to the end of the history.
 		if m := o.point; m.wrote && m.abortedBy != nil && (m.abortedBy.dead || m.abortedBy.superseded) {
 			w.retractEffect(o)
 			o.point, w.history = m, append(w.history, m)

@@ -283,8 +283,8 @@ func replaceShard(in *map[int]replay.Shard, n int, s replay.Shard) {
 	(*in)[n] = s
 }
 
-// formerData returns the PromotedData hook for a replay.Replay. Unlike the production hook, it does not wait for the
-// topology.
+// handedOverData returns the PromotedData hook for a replay.Replay. Unlike the production hook, it does not wait for
+// the topology.
 func (l *switchoverState) formerData(w *World) func(int, uint64) *keyspace.Keyspace {
 	return func(n int, epoch uint64) *keyspace.Keyspace {
 		was := l.handedOver[n]

@@ -21,7 +21,7 @@ type Faults struct {
 	// graceful restart.
 	Cut, Pause, Crash, Move, GracefulRestart float64
 	Skew                                     int64 // the largest clock offset, in milliseconds
-	// SetBack resets a node's clock at each restart to the time that it showed at the previous start.
+	// RewindClock resets a node's clock at each restart to the time that it showed at the previous start.
 	SetBack bool
 	MachineFaults
 	MemberFaults
@@ -67,7 +67,7 @@ type Options struct {
 	RealCatalog bool
 	// ExpiringKeys makes most calls use keys with a TTL.
 	ExpiringKeys bool
-	// Slices makes commands that handle more than one element proceed in slices of two.
+	// Chunked makes commands that handle more than one element proceed in chunks of two.
 	Slices bool
 	FaultPoint
 	// ReplyTimeout is how many milliseconds a client may wait for a reply while its node is running. Zero means
@@ -139,7 +139,7 @@ type World struct {
 	calls       map[engine.SagaID]*op
 	lastEpoch   []uint64     // the epoch at which each shard was last opened
 	clockBounds []clockBound // by shard
-	ledger      *ledger      // nil in worlds without blackouts
+	ledger      *ledger      // nil in worlds without cluster-wide power losses
 	errs        []string
 
 	values       int // unique values handed out so far
@@ -149,7 +149,7 @@ type World struct {
 	faultsStopped bool
 	awakeAt       int64 // when the last pause ends after faults have stopped
 	convergedAt   int64 // when the nodes converged, or 0
-	lastUnblocked int64 // the last time that nothing was left that could block others
+	lastUnblocked int64 // the last time that blocksOthers returned false
 	settledAt     int64 // when no trace of any saga was left, or 0
 
 	// Stats counts the situations that the run has exercised.
@@ -226,7 +226,7 @@ type MaintenanceStats struct {
 type DurabilityStats struct {
 	Recovered, Discarded, Failovers, SwitchedOver, SwitchedBack int
 	// With the real catalog: leader elections, full syncs of shards, slots compared with a replica, replicas added to
-	// and removed from in-sync sets, blackouts, and returns to a recovery point.
+	// and removed from in-sync sets, cluster-wide power losses, and returns to a recovery point.
 	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Truncations int
 	StoreStats
 }

@@ -56,7 +56,7 @@ func (l *rawClient) read(got, end string, within time.Duration) string {
 }
 
 const (
-	// How long to wait for something that must not happen; a longer wait is only stricter.
+	// How long to wait for something that must not happen. A longer wait would only make the test stricter.
 	quietPeriod = 30 * time.Millisecond
 	longTimeout = 20 * time.Second
 )
@@ -119,8 +119,8 @@ func expandKeys(commands string) string {
 	return strings.NewReplacer("other", "{k}2", "far", "{a}1").Replace(commands)
 }
 
-// observeGated makes a change on the first node while commits are blocked, sends probe to the node at, and returns the
-// reply.
+// observeGated makes a change on the first node while commits are blocked, sends probe to the selected node, and
+// returns the reply.
 func observeGated(
 	t *testing.T, nodes []*server.Node, at *server.Node, change, probe string, waits bool, want string,
 ) string {
@@ -159,8 +159,8 @@ func observeGated(
 	return reader.read(got, want, longTimeout)
 }
 
-// TestUncommittedLogAppliesBackpressure verifies that writing clients are not read while too much of the log is
-// uncommitted, and that they resume afterwards.
+// TestUncommittedLogAppliesBackpressure verifies that the node stops reading from writing clients while too much of the
+// log is uncommitted, and resumes afterwards.
 func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	slowtest.Skip(t)
 	const values, limit = 160, 64 << 20

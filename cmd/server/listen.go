@@ -52,7 +52,7 @@ func (c *Config) deriveInternalPorts(l *gateway.ListenInfo) (err error) {
 	return nil
 }
 
-// internalHost returns which of the bound hosts the node uses to listen for peers and to serve the console.
+// internalHost returns the bound host on which the node listens for peers and serves the console.
 func (c *Config) internalHost(hosts []string) string {
 	if c.Cluster != nil && slices.Contains(hosts, c.Cluster.Host) {
 		return c.Cluster.Host

@@ -18,8 +18,8 @@ import (
 // moveTimeout bounds waits in the move tests.
 const moveTimeout = 30 * time.Second
 
-// moveRig is a set of in-process nodes with a fake catalog that starts and ends moves. Nodes receive topology changes
-// with a delay, and may skip intermediate versions.
+// moveFixture is a set of in-process nodes with a fake catalog that starts and ends moves. Nodes receive topology
+// changes with a delay, and may skip intermediate versions.
 type moveRig struct {
 	t       testing.TB
 	nodes   []*server.Node

@@ -94,7 +94,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// start takes a node whose sockets are open through the steps of its startup.
+// start runs the startup steps. The node's listening sockets must already be open.
 func (n *Node) start(ctx context.Context, cfg *Config) error {
 	// 1. Build everything that does not depend on the cluster. There are no shards yet, because the cluster determines
 	// their number.

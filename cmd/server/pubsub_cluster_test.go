@@ -36,7 +36,7 @@ type pubsubCluster struct {
 	refused [3]uint64 // connections refused before their nodes were members
 }
 
-// newPubsubCluster starts n nodes, of which the first members form the cluster.
+// newPubsubCluster starts n nodes. The members parameter is how many of them initially form the cluster.
 func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluster {
 	t.Helper()
 	const shards = 8
@@ -107,7 +107,7 @@ func (c *pubsubCluster) applyTopologyOn(node int) {
 	c.nodes[node].ApplyTopology(&mine)
 }
 
-// awaitConnected waits until the first members nodes are fully connected to each other.
+// awaitConnected waits until the nodes in c.nodes[:members] are fully connected to each other.
 func (c *pubsubCluster) awaitConnected(members int) {
 	c.t.Helper()
 	for i, g := range c.nodes[:members] {

@@ -39,7 +39,7 @@ func TestPipelinedScripts(t *testing.T) {
 					pipe := clients[i/each].Pipeline()
 					for n := range depth {
 						script := counterScripts[0]
-						// A unique body, because a script that failed to batch is not batched again for a while.
+						// Use a unique body, because a script that failed to batch is not batched again for a while.
 						if r.IntN(30) == 0 {
 							script = fmt.Sprint(counterScripts[r.IntN(len(counterScripts))], " --", i, round, n)
 						}

@@ -45,8 +45,8 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 // would complete.
 const minConcurrentCommands = 20
 
-// runAlongside runs the command long, which must reply want, while other clients send commands. size is the command
-// that returns the size of its result.
+// runAlongside runs a long command, which must reply want, while other clients send commands. size is the command that
+// returns the size of its result.
 func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
 	ctx, other := context.Background(), clients[len(clients)-1]
 	var over atomic.Bool

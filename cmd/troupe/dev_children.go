@@ -23,8 +23,8 @@ const (
 	joinTimeout       = 10 * time.Second // for the nodes to form one cluster
 	readyPollInterval = 100 * time.Millisecond
 	stopTimeout       = 15 * time.Second // for the nodes to exit
-	// forceStopDelay is how long after the first Ctrl-C a second one is ignored, because some shells and tools deliver
-	// a signal twice.
+	// forceStopDelay is the period after the first Ctrl-C during which a second one is ignored, because some shells and
+	// tools deliver a signal twice.
 	forceStopDelay = time.Second
 )
 
@@ -136,7 +136,7 @@ func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func(
 	return nil
 }
 
-// joined reports whether r sees all nodes as up and all shards as available.
+// joined reports whether node sees all nodes as up and all shards as available.
 func (d *devCluster) joined(r *nodeClient) bool {
 	st, err := r.status()
 	if err != nil || len(st.Nodes) < len(d.children) {

@@ -99,8 +99,8 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 		if err := m.checkIsolated(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
 			return err
 		}
-		// The log depends on the catalog, so a durable standalone node is a cluster of one. Its ports for other nodes
-		// stay on the loopback interface.
+		// The change log depends on the catalog, so a durable standalone node runs as a one-node cluster. Its
+		// node-to-node ports listen only on the loopback interface.
 		m.Isolated, m.Host = true, "127.0.0.1"
 	}
 	if err := m.check(); err != nil {
@@ -135,7 +135,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	}
 	c.JoinOptions = m.joinOptions(loopback)
 	cfg.Cluster = &c
-	if c.Isolated { // It keeps the zero Secret, which no other process can prove.
+	if c.Isolated { // An isolated node keeps the zero Secret, with which no other process can authenticate.
 		return nil
 	}
 	// A node with both --gossip-port and --join does not take part in local discovery.

@@ -130,8 +130,8 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory",
 			"error", err)
 	}
-	// Event loops hold on to their Ps while they wait, so GOMAXPROCS is raised below by one per loop. This leaves the
-	// usual number for the rest of the program, including the garbage collector.
+	// An event loop keeps its P (Go scheduler slot) while it waits, so GOMAXPROCS is raised below by one per loop. This
+	// leaves the usual number for the rest of the program, including the garbage collector.
 	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
@@ -225,8 +225,8 @@ func listenAddresses(l gateway.ListenInfo) (all []string) {
 	return all
 }
 
-// forceShutdownDelay is how long after the first Ctrl-C a second one is ignored, because some shells and tools deliver
-// a signal twice.
+// forceShutdownDelay is the period after the first Ctrl-C during which a second one is ignored, because some shells and
+// tools deliver a signal twice.
 const forceShutdownDelay = time.Second
 
 // waitForShutdown returns when the node is ready to stop. A signal or SHUTDOWN first makes the node hand off its

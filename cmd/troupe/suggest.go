@@ -16,8 +16,8 @@ import (
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// completeSuggestions makes every command that connects to a node repeat its own connection options in the commands
-// that its output and its errors suggest.
+// completeSuggestions wraps every subcommand that connects to a node. Any command line that the subcommand suggests in
+// its output or errors then includes the connection flags that it was run with.
 func completeSuggestions(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(c *cobra.Command, args []string) error {
@@ -85,8 +85,8 @@ func absolute(path string) string {
 	return path
 }
 
-// joinOptions returns the flags that another node needs to be admitted to this node's cluster. A node on the same
-// machine can use this node's files. One on another machine needs its own, so it gets placeholders.
+// joinOptions returns the flags that another node needs to join this node's cluster. A node on the same machine can use
+// this node's files. A node on another machine needs its own files, so their paths are placeholders.
 func (m *memberFlags) joinOptions(sameMachine bool) (options []string) {
 	add := func(flag, path, placeholder string) {
 		if sameMachine && path != "" {
@@ -116,7 +116,7 @@ func (m *memberFlags) joinOptions(sameMachine bool) (options []string) {
 	return options
 }
 
-// completingWriter completes the suggested commands in everything that is written to it.
+// completingWriter adds the target's connection flags to the suggested commands in the text written to it.
 type completingWriter struct {
 	out    io.Writer
 	target suggest.Target

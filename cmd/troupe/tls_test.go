@@ -30,7 +30,7 @@ func findPorts(t *testing.T, n int) []int {
 	return ports
 }
 
-// background runs a node with the given flags until stop is called or the test ends.
+// startNodeInBackground runs a node with the given flags until stop is called or the test ends.
 func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	if !strings.Contains(format, "--isolated") { // Ports derived from a random one could belong to another test.

@@ -198,7 +198,7 @@ func (c *Controller) observe(s *State, v View) {
 	})
 }
 
-// trackSince updates at so that it holds, for each active key, the time at which the key became active.
+// trackSince updates since so that it holds, for each active key, the time at which the key became active.
 func trackSince(at map[uint64]int64, active map[uint64]bool, now int64) {
 	maps.DeleteFunc(at, func(id uint64, _ int64) bool { return !active[id] })
 	for id, yes := range active { // Iteration order does not affect the result.

@@ -191,7 +191,7 @@ func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
 	}
 }
 
-// submit proposes an entry, sometimes twice. then, if not nil, receives each result.
+// submit proposes an entry, sometimes twice. callback, if not nil, receives each result.
 func (w *clusterWorld) submit(e *Entry, then func(Result)) {
 	if then != nil {
 		w.callbacks[e] = then

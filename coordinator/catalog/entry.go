@@ -132,7 +132,7 @@ func (s *State) placementMembers() []placement.Member {
 	for i := range s.members {
 		m := &s.members[i]
 		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State}
-		if m.Restarting { // It hands off its shards itself, by switchover.
+		if m.Restarting { // A restarting member hands off its own shards by switchover.
 			p.State = topology.Down
 		}
 		if !m.Witness {
@@ -142,8 +142,8 @@ func (s *State) placementMembers() []placement.Member {
 	return members
 }
 
-// NewMoveBegin returns an entry that starts moving a shard to the member with ID to, provided that the shard is still
-// at the given epoch.
+// NewMoveBegin returns an entry that starts moving a shard to the member targetID, provided that the shard is still at
+// the given epoch.
 func NewMoveBegin(shard int, epoch uint64, to string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveBegin{MoveBegin: &troupev1.CatalogMoveBegin{
 		Shard: uint32(shard), Epoch: epoch, To: []byte(to),

@@ -9,7 +9,7 @@ import (
 )
 
 // maxCandidateHeartbeatAge is how recent a replica's last heartbeat must be for it to be promoted. When two nodes fail
-// together, this keeps either from being promoted for the other. It tolerates one lost or late heartbeat.
+// together, this prevents a failover from one to the other. It tolerates one lost or late heartbeat.
 const maxCandidateHeartbeatAge = 2*HeartbeatInterval + 100
 
 // lastHeartbeat returns m's latest heartbeat. If there is none, its Age is math.MaxInt64.

@@ -52,12 +52,13 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 }
 
 // mayHaveStopped reports whether m's process may already have exited, because it is restarting and has no shards left.
-// While it still has a shard, it learns of a promotion in time to hand off those shards as well.
+// A restarting member that still has a shard is still running, so if it is promoted, it finds out in time to hand off
+// the new shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
 	return m.Restarting && s.ShardCount(m.Number) == 0
 }
 
-// clearPreferredPrimary makes the shards that were to return to member stay where they are.
+// clearPreferredPrimary removes member as the preferred primary of all shards, so that they do not move back to it.
 func (s *State) clearPreferredPrimary(member topology.MemberNumber) {
 	for i := range s.shards {
 		if s.shards[i].PreferredPrimary == member {
@@ -122,9 +123,9 @@ func (s *State) replaceAfterSeconds() int64 {
 	return topology.DefaultReplaceAfter
 }
 
-// blocksHandoff reports whether waiting for the restarting member m keeps another member from handing off shards that a
-// third could accept. A member cannot pass on shards whose preferred primary is m, and a member that wants to restart
-// needs a replica that is not itself restarting.
+// blocksHandoff reports whether waiting for the restarting member m prevents a leaving member from handing off its
+// shards, even though a third member could accept them. That happens if m is the preferred primary of one of those
+// shards, or if the leaving member wants to restart and all of its replicas, including m, are restarting too.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
 	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }

@@ -53,7 +53,7 @@ func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, 
 	return m, Accepted
 }
 
-// lookupRef returns the member whose current incarnation is p.
+// lookupRef returns the member whose current incarnation is ref.
 func (r *memberList) lookupRef(p *troupev1.CatalogIncarnation) (*Member, Refusal) {
 	return r.lookupIncarnation(p.GetId(), p.GetIncarnation())
 }

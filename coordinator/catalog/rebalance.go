@@ -134,7 +134,7 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
-		if p.PreferredPrimary != 0 { // It will return by switchover, without a move.
+		if p.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
 			shards[i].Primary, shards[i].Pinned = p.PreferredPrimary, true
 		}
 		if p.MoveTarget == 0 {

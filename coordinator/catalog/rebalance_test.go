@@ -29,7 +29,7 @@ func (r *balanceTest) report(of ...int64) {
 	}
 }
 
-// at runs the controller, checks its actions and applies them.
+// expectActions runs the controller, checks its actions and applies them.
 func (r *balanceTest) at(now int64, want string) {
 	r.t.Helper()
 	actions := r.control.Decide(r.s, View{Now: now, Raft: r.raft, Loads: &r.loads})
@@ -41,7 +41,7 @@ func (r *balanceTest) at(now int64, want string) {
 	}
 }
 
-// quiet runs the controller every 100 ms and expects no actions.
+// expectNoActions runs the controller every 100 ms and expects no actions.
 func (r *balanceTest) quiet(from, before int64) {
 	r.t.Helper()
 	for ; from < before; from += 100 {
@@ -142,7 +142,7 @@ func TestMovesForCommandRate(t *testing.T) {
 	r.at(opsImbalanceTime, "move shard 2 at epoch 1 from member 1 to member 2: busy; move shard 0 at epoch 2 from "+
 		"member 2 to member 1: busy")
 
-	// One hot shard; light traffic; nearly balanced.
+	// None of these causes a move: a single hot shard, light traffic, or nearly balanced traffic.
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} {
 		r = newBalanceTest(t)
 		r.reportOps(work...)

@@ -53,7 +53,7 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 		if !present(m) {
 			missing = append(missing, m.ID)
 		}
-		if present(m) && s.mayHaveStopped(m) { // It is evidently still running, and may need to be promoted.
+		if present(m) && s.mayHaveStopped(m) { // The member is evidently still running, and may need to be promoted.
 			m.Restarting = false
 		}
 		m.setState(!present(m), at, s.epoch+1)

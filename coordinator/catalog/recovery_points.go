@@ -28,7 +28,7 @@ type LogPosition struct {
 	BootID uint64 `json:"boot_id"`
 }
 
-// PositionOf returns the recovery point's position in p's log, or the zero value if it has none.
+// PositionOf returns the recovery point's position in the log of incarnation id, or the zero value if it has none.
 func (m *RecoveryPoint) PositionOf(p topology.IncarnationID) LogPosition {
 	if i := slices.IndexFunc(m.Positions, func(at LogPosition) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
@@ -49,8 +49,9 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 	return s.recoveryPoint
 }
 
-// NewRecoveryPoint returns an entry that makes m the latest recovery point. m.Number must equal that of the current
-// one, unless m has no positions. Such an entry invalidates the current recovery point and any that are in progress.
+// NewRecoveryPoint returns an entry that makes point the latest recovery point. point.Number must equal the number of
+// the current recovery point, unless point has no positions. An entry without positions invalidates the current
+// recovery point and any that are in progress.
 func NewRecoveryPoint(m RecoveryPoint) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: m.encode()}}
 }
@@ -195,7 +196,7 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 }
 
 // promotionInterrupted reports whether a joining member's disk still holds the replica from which its previous
-// incarnation was to open shard p after a failover.
+// incarnation should have opened sh after a failover.
 func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, p *shard) bool {
 	return p.PromotedFrom != 0 && !p.FromSwitchover() && s.hasReplicaLog(e, p.PromotedFrom)
 }

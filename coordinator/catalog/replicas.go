@@ -154,7 +154,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	case primary.TruncateAt != 0: // Writes after the recovery point must not be acknowledged.
 		return refuse(TruncationRequired)
 	}
-	// Otherwise the replica's incarnation has ended, which already removed it.
+	// If the lookup fails, the replica's incarnation has ended, and it has already been removed from the set.
 	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted {
 		wasInSync := primary.HasInSyncReplica(&replica.Member)
 		keptStale := primary.Stale
@@ -256,7 +256,8 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	s.recordLoss(loss)
 	if stale {
-		// A stale replica must not resolve the primary's transactions, because it would deny votes that it missed.
+		// A stale replica must not resolve the primary's transactions, because it may have missed prepare records and
+		// would then report prepared transactions as unprepared.
 		s.dropPrevious(failed.Number)
 	} else {
 		s.transferPrevious(failed, promoted.Number)
@@ -309,7 +310,8 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 		return s.newTruncate()
 	case ended && m.State != topology.Down &&
 		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
-		// Without this, after a restart of all nodes each member would wait for another member's ended incarnation.
+		// Mark the ended incarnation down. Otherwise, after a restart of all nodes, each member would wait to fail over
+		// to another member's ended incarnation.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 // replicaSet lists replicas, followed by zero values.
 type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
 
-// without returns set with the replica on the given member removed.
+// withoutMember returns set with the replica on the given member removed.
 func without(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
 	copy(rest[:], slices.DeleteFunc(set[:], func(c topology.Replica) bool { return c.Member == member }))
 	return rest
@@ -35,8 +35,8 @@ func (s *State) releaseStale(m *Member) {
 	}
 }
 
-// staleCandidate returns m's most recent stale replica that is up and satisfies eligible, which may be nil. It returns
-// nil if there is none, if m has no shards, or if an in-sync replica is up.
+// staleCandidate returns m's most recent stale replica that is up and satisfies eligible. A nil eligible accepts all.
+// The result is nil if there is no such replica, if m has no shards, or if an in-sync replica is up.
 func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
 		return nil

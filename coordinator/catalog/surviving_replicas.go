@@ -14,7 +14,7 @@ import (
 
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
-// survivingReplicas returns the replicas of promoted that already hold shard p because they also replicated failed.
+// survivingReplicas returns the replicas of promoted that already hold sh because they were also replicas of failed.
 func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incarnationSet) {
 	for i, c := range promoted.InSync {
 		if slices.Contains(failed.InSync[:], c) && p.ReplicatedOn(c.IncarnationID) {
@@ -25,8 +25,7 @@ func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incar
 }
 
 // addSurvivingReplica records that a replica of primary holds the given shards, and reports whether that changed
-// anything. The shards stay UnderReplicated until the primary proposes NewMarkReplicated, because an earlier surviving
-// replica may hold them only in its replica of the failed node, which it frees when the flag is cleared.
+// anything.
 func (s *State) addSurvivingReplica(
 	primary *Member, replica topology.IncarnationID, present map[int]bool,
 ) (added bool) {
@@ -35,8 +34,8 @@ func (s *State) addSurvivingReplica(
 		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
 			p.SurvivingReplicas[free], added = replica, true
 			// The shard stays under-replicated until the primary proposes NewMarkReplicated. An earlier surviving
-			// replica may have it only in its replica of the failed incarnation, which it frees once that flag is
-			// cleared.
+			// replica may hold the shard only in its replica of the failed incarnation, and it frees that data as soon
+			// as UnderReplicated is cleared.
 			p.UnderReplicated = true
 		}
 	}
@@ -90,8 +89,8 @@ func (s *State) promotionCost(m, replica *Member) []int {
 }
 
 // ringDistance returns the position of replica among m's replicas in ring order. It breaks ties between candidates that
-// share no replica with m: the first in the ring should be replicating to the others, so if it is not, it has probably
-// dropped them because they failed.
+// share no replica with m. The first candidate in the ring normally replicates to the later ones. If it does not, it
+// has probably dropped them because they failed, so it is the best choice.
 func (s *State) ringDistance(m, replica *Member) int {
 	return slices.Index(append(placement.Replicas(s.topologyMembers(), m.Number, len(s.members)), replica.Number),
 		replica.Number)

@@ -11,11 +11,11 @@ import (
 // bootstraps.
 //
 // The cluster version makes rolling upgrades safe. A release that adds a catalog entry, message or file format that the
-// previous release cannot read increments ClusterVersion, and uses the addition only once that version is in force
-// (see directory.Directory.ClusterVersion).
+// previous release cannot read increments ClusterVersion, and uses the addition only once that version is in force (see
+// topology.Topology.ClusterVersion).
 //
-// Invariant: every member supports the version in force. A node that does not is refused when it joins or restarts,
-// and the leader raises the version only when all members support the next one. The version never decreases.
+// Invariant: every member supports the version in force. A node that does not is refused when it joins or restarts, and
+// the leader raises the version only when all members support the next one. The version never decreases.
 const ClusterVersion = 1
 
 // minClusterVersion is the oldest cluster version that this build supports.
@@ -26,8 +26,8 @@ func supports(m *troupev1.CatalogMember, version uint32) bool {
 	return m.GetMinClusterVersion() <= version && version <= m.GetMaxClusterVersion()
 }
 
-// NewRaise returns an entry that puts a cluster version in force. The entry is refused if a member has joined, left or
-// restarted in the meantime, because a new process might not support that version.
+// NewRaiseVersion returns an entry that puts a cluster version in force. The entry is refused if a member has joined,
+// left or restarted in the meantime, because a new process might not support that version.
 func NewRaise(members []Member, version uint32) *Entry {
 	e := &troupev1.CatalogRaiseVersion{ClusterVersion: version}
 	for i := range members {
@@ -36,7 +36,7 @@ func NewRaise(members []Member, version uint32) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_RaiseVersion{RaiseVersion: e}}
 }
 
-// raises proposes the next cluster version once the heartbeats of all members declare support for it.
+// raiseVersionActions proposes the next cluster version once the heartbeats of all members declare support for it.
 func raises(s *State, v View) []Action {
 	next := s.clusterVersion + 1
 	if slices.ContainsFunc(s.members, func(m Member) bool { return v.lastHeartbeat(&m).MaxClusterVersion < next }) {

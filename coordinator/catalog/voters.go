@@ -172,8 +172,8 @@ func (c *Controller) desiredVoters(s *State, v View) []uint64 {
 	}
 	chosen := spreadOverZones(all, size)
 	if len(chosen)%2 == 0 {
-		// Some members are not ready to vote yet. An even number of voters tolerates no more failures than one fewer
-		// would, so skip a promotion, but do not demote a current voter for that reason.
+		// Some members are not ready to vote yet. An even number of voters tolerates no more failures than the odd
+		// number below it, so skip one promotion. A current voter is never demoted for this reason.
 		for i, k := range slices.Backward(chosen) {
 			if !k.voter {
 				chosen = slices.Delete(chosen, i, i+1)

@@ -70,7 +70,7 @@ func (m *fakeDisk) ClaimSwitchoverShards(by topology.IncarnationID, epochs map[i
 
 func (m *fakeDisk) Truncate(uint64) error { return errors.ErrUnsupported }
 
-// follow records the shards that the node has, as real shard engines would.
+// applyTopology records the shards that the node has, as real shard engines would.
 func (m *fakeDisk) follow(d *topology.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,14 +88,14 @@ func (m *fakeDisk) follow(d *topology.Topology) {
 	}
 }
 
-// commitMove commits the move of a shard that is listed in d, after putting the data on the target's disk if it has
+// commitMove commits the move of a shard that is listed in topo, after putting the data on the target's disk if it has
 // one. The target may stop before it sees the commit. Errors are ignored, because callers retry.
 func commitMove(ctx context.Context, by *node, d *topology.Topology, shard int, nodes []*node) {
 	begun := d.Assignments[shard]
 	for _, n := range nodes {
 		if m, ok := n.o.Disk.(*fakeDisk); ok && n.o.Name == d.Member(begun.MoveTarget).Name {
 			m.mu.Lock()
-			if m.shards[shard].Epoch <= begun.Epoch { // Otherwise d is outdated, and the shard has already arrived.
+			if m.shards[shard].Epoch <= begun.Epoch { // Otherwise topo is outdated, and the shard has already arrived.
 				m.arrived[shard] = begun
 			}
 			m.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 // joinRetryInterval is how long a node whose join was accepted waits to receive the catalog before it retries.
 const joinRetryInterval = 3 * time.Second
 
-// clusterGoneTimeout is how long a node without any of a cluster's data waits for one of its members before giving up
-// on it. It is longer than gossip may mistake a busy node for a failed one.
+// clusterGoneTimeout is how long a node that has none of a cluster's data waits to see a member before it gives up on
+// that cluster. It exceeds the time for which gossip may mistake a busy node for a failed one.
 const clusterGoneTimeout = 5 * time.Second
 
 // errClusterGone means that no remaining node knows the cluster that this node was joining.
@@ -265,7 +265,7 @@ func (j *joiner) rejoin() {
 	}
 	switch {
 	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable):
-		// logQuorumChange has already logged it.
+		// Nothing to log: logQuorumChange already reports that no member is reachable.
 	case errors.Is(err, catalog.DataAbandoned):
 		if !j.leaving.Swap(true) {
 			j.opts.Logger.Error(errRemoved.Error())

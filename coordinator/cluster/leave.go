@@ -143,7 +143,7 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 
 // noMemberRemains reports whether all other data nodes are leaving or have left, in which case waiting for them is
 // pointless. If this node has a disk, only members that are up and responsive count as remaining. Otherwise members
-// that are down also count while countDown is set, and leaving members with shards count if this node saves the
+// that are down also count if includeDown is set, and leaving members with shards count if this node saves the
 // cluster's data.
 func (l leaver) noMemberRemains(countDown bool) bool {
 	d := l.c.store.topology()
@@ -169,7 +169,7 @@ func (c *Cluster) CancelLeave(ctx context.Context) error {
 	}
 	_, err := c.Propose(ctx, catalog.NewStay(c.self.id.ID, time.Now().UnixMilli()))
 	if errors.Is(err, catalog.UnknownMember) {
-		return nil // The responses to its heartbeats will make it rejoin.
+		return nil // This node has already been removed. The responses to its heartbeats will make it rejoin.
 	}
 	return err
 }

@@ -233,7 +233,7 @@ func (n *network) handleCheckName(context.Context, transport.From, []byte) ([]by
 	return binary.AppendUvarint(nil, n.self.incarnation), nil
 }
 
-// describe returns a member's name and gossip address, for messages.
+// describeMember returns a member's name and gossip address, for messages.
 func describe(m *topology.Member) string {
 	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 }

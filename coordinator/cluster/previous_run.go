@@ -15,12 +15,13 @@ import (
 // expires. The catalog therefore admits a new incarnation only when the previous one is marked down or is known to have
 // ended.
 
-// processFile records the last incarnation that held the lock on the node's directory.
+// incarnationFile records the last incarnation that held the lock on the node's directory.
 const processFile = "incarnation.json"
 
 type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`
-	Boot        string `json:"boot"` // the machine's boot ID; the lock proves nothing if it differs
+	// The machine's boot ID; holding the lock proves that this incarnation has ended only within the same boot.
+	Boot string `json:"boot"`
 }
 
 // recordIncarnation records that this incarnation holds the directory. It returns the incarnation that held it before

@@ -87,7 +87,8 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 		if r, err := p.proposeLocally(ctx, first); err != nil {
 			return catalog.Result{}, err
 		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil {
-			// The shards would restart empty even though a replica exists.
+			// The failover was refused. Removing the member now would restart its shards empty even though a replica
+			// exists.
 			return catalog.Result{Refused: catalog.FailoverPending}, nil
 		}
 	}
@@ -158,7 +159,7 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 	switch {
 	case isMember || isOwnJoin(from, e):
 	case e.GetJoin() != nil:
-		// A removed node forwarded it. An error, unlike a refusal, lets the joiner try another node.
+		// A removed node forwarded the join. An error, unlike a refusal, lets the joiner try another node.
 		return nil, errNotOwnJoin
 	default:
 		return encodeResult(catalog.Result{Refused: catalog.UnknownMember}), nil

@@ -59,7 +59,7 @@ func (g *raftGroup) status() consensus.Status {
 	return consensus.Status{}
 }
 
-// replace installs the runner of a group that was forced into existence.
+// replace installs the runner that ForceNewGroup returned.
 func (g *raftGroup) replace(r *runner.Runner) {
 	g.store.setStatus(r.Status())
 	g.current.Store(r)

@@ -10,7 +10,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// ownsAll reports whether n sees exactly the given members, all of them up, and every shard assigned to one of them.
+// hasExactMembers reports whether n sees exactly the given members, all of them up, and every shard assigned to one of
+// them.
 func ownsAll(n *node, members ...string) bool {
 	d := n.Topology()
 	if len(d.Members) != len(members) {

@@ -15,8 +15,9 @@ type Stall struct {
 	TimedOut bool
 }
 
-// givesUpLease reports whether this node has stopped renewing its lease because it is stalled. A sole voter never does,
-// because a node restarts after a failover and the cluster cannot operate without that voter.
+// givesUpLease reports whether this node has stopped renewing its lease because it is stalled. A sole voter keeps
+// renewing it, because a node that is failed over restarts, and the cluster cannot operate while its only voter is
+// down.
 func (g *raftGroup) givesUpLease() bool {
 	hooks := g.self.hooks.Load()
 	if hooks == nil || !hooks.Stall().TimedOut {

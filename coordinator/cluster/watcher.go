@@ -111,10 +111,10 @@ func (f *catalogWatcher) syncScriptFlush() {
 	f.flushEpoch = &epoch
 }
 
-// updateSuspicion decides which members are suspected of being down. For the data path, either gossip or the catalog is
-// enough. For control messages only gossip counts, because a member that is marked down needs them to recover. A member
-// that has left gossip and has no shards is not suspected, because it still responds to outstanding requests and
-// receives no new ones.
+// updateSuspicion decides which members are suspected of being down. On the data path, a member is suspected if either
+// gossip or the catalog considers it down. For control messages only gossip counts, because a member that the catalog
+// has marked down needs those messages to recover. A member that has left gossip and has no shards is not suspected,
+// because it still responds to outstanding requests and receives no new ones.
 func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range d.Members {

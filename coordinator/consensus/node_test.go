@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// quiet returns a fault-free world with voters 1 to n.
+// newFaultFreeWorld returns a world without faults, with voters 1 to n.
 func quiet(t testing.TB, n int) *world {
 	w := newWorld(t, 1, faults{})
 	w.until("a leader", func() bool { return w.leader() != nil && w.leader().r.Status().Settled })

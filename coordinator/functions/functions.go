@@ -13,7 +13,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// Store keeps a node's function libraries in step with the catalog.
+// Store keeps a node's function libraries in sync with the catalog.
 type Store struct {
 	cluster *cluster.Cluster
 	scripts *script.Engine
@@ -33,7 +33,8 @@ func Fit(f *script.Functions) bool {
 // Refresh installs the libraries from this node's copy of the catalog.
 func (s *Store) Refresh() { s.Install(s.cluster.Functions()) }
 
-// SwapFunctions replaces the cluster's libraries with next. It returns false if they are no longer prev.
+// SwapFunctions replaces the cluster's libraries with next. It returns false if the current libraries are no longer
+// prev.
 func (s *Store) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
 	swap := catalog.NewFunctionSwap(prev.Version, rand.Uint64(), encodeLibraries(prev, next))
 	switch _, err := s.cluster.Propose(ctx, swap); {
@@ -65,8 +66,8 @@ func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibra
 	return all
 }
 
-// Install installs the catalog's function libraries on this node. It does not compile them, because the node's
-// lease is not valid until it returns.
+// Install installs the catalog's function libraries on this node. It must be fast, because the node's lease is not
+// valid until it returns, so it does not compile them.
 func (s *Store) Install(e *catalog.Functions) {
 	prev := s.scripts.Functions()
 	if e.GetVersion() <= prev.Version {

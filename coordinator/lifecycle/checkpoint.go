@@ -29,7 +29,8 @@ const (
 	// expireOutcomesAfter is how many bytes the log grows between two calls to changelog.Log.ExpireOutcomes. It limits
 	// the number of finished transactions that a restarted node has to remember.
 	expireOutcomesAfter = 4 << 20
-	// expiryCostFactor lengthens that interval to a multiple of what the last call wrote, which limits its overhead.
+	// expiryCostFactor limits the overhead of expiry: the interval is at least this many times the number of bytes that
+	// the last call wrote.
 	expiryCostFactor = 4
 )
 

@@ -135,8 +135,8 @@ func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
 	}
 }
 
-// RetainHandedOff passes the on-disk data of the shards that this node handed off for a graceful restart to its
-// replicas, so that only the changes made since then have to be sent back.
+// RetainHandedOff gives the replication manager the on-disk data of the shards that this node handed off for a graceful
+// restart, so that only the changes made since then have to be sent back.
 func (s *Storage) RetainHandedOff(d *topology.Topology, replicas *replication.Manager) {
 	if !s.Durable() {
 		return

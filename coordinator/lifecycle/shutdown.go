@@ -180,7 +180,7 @@ func (s *Shutdown) Joined(m *Member) {
 }
 
 // Begin starts a shutdown, or adds its options to the one in progress, and returns immediately. If the shutdown is
-// cancelled, it calls failed, which may be nil, on another goroutine.
+// cancelled, it calls onCancel, which may be nil, on another goroutine.
 func (s *Shutdown) Begin(o ShutdownOptions, failed func(reply.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -426,7 +426,7 @@ func (s *Shutdown) reportRemaining(shards int, first bool, me *topology.Member) 
 	}
 }
 
-// KeyCount returns the number of keys in those of the shards that are open on this node.
+// KeyCount returns the number of keys in the given shards, counting only shards that are open on this node.
 func KeyCount(shards []*shard.Handle) (keys int64) {
 	for _, h := range shards {
 		if h.RemotePrimary() == 0 {

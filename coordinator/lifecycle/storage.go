@@ -53,7 +53,7 @@ type Storage struct {
 
 // StorageOptions configures a Storage.
 type StorageOptions struct {
-	// Clustered is true if the node is a cluster member. The log of any other node has no readers.
+	// Clustered is true if the node is a cluster member. Only members have replicas that read the log.
 	Clustered bool
 	Dir       string // the node's --dir, or "" if it has none
 	NoLog     bool   // do not write the log to Dir
@@ -153,7 +153,7 @@ func errLogIgnored(dir string) error {
 }
 
 // Restore opens and locks the data directory, loads its contents, and starts logging to it. progress receives
-// human-readable status messages. outcomes and full are passed on in persist.Options.
+// human-readable status messages. outcomes and onDiskFull are passed on in persist.Options.
 func (s *Storage) Restore(progress func(string), outcomes func() []changelog.Saga, full func(bool)) error {
 	if data := filepath.Join(s.dir, dataDir); persist.HasUnrelatedFiles(data) {
 		return fmt.Errorf(

@@ -218,7 +218,7 @@ func (s *Source) Suspected(now int64) []Action {
 	return s.takeActions()
 }
 
-// Tick must be called every few milliseconds. behind is the current value of engine.Progress.PendingBytes.
+// Tick must be called every few milliseconds. backlog is the current value of engine.Progress.PendingBytes.
 func (s *Source) Tick(now int64, behind int) []Action {
 	s.progress.PendingBytes = behind
 	switch s.phase {

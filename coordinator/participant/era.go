@@ -9,7 +9,8 @@ import (
 )
 
 // Eras is the logical clock that tells participants when they may forget the outcomes of one coordinator node's sagas.
-// It is safe for concurrent use.
+// An era is one step of that clock. Each committing saga is counted in an era, and participants forget outcomes that
+// are two eras old. Eras is safe for concurrent use.
 type Eras struct {
 	current atomic.Uint32
 	ending  [2]atomic.Int64 // committing sagas, indexed by the parity of their era
@@ -19,7 +20,8 @@ type Eras struct {
 	holds    map[eraHold]int // the number of sagas that have each hold
 }
 
-// eraHold is a request to retain an outcome from an era, which an incarnation has not acknowledged yet.
+// eraHold identifies an incarnation that has not yet acknowledged a request to retain an outcome, and that outcome's
+// era.
 type eraHold struct {
 	to  topology.IncarnationID
 	era uint32
@@ -89,7 +91,7 @@ func (e *Eras) Tick() {
 // eraState is what participants know about the eras of one coordinator incarnation.
 type eraState struct {
 	current uint32
-	ended   []*participant // remembered participants, roughly ordered by era
+	ended   []*participant // ended participants that are still remembered, roughly ordered by era
 }
 
 // isStale reports whether a request is older than the outcomes that are still remembered.

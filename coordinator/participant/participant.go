@@ -33,7 +33,7 @@ type round struct {
 	pending        int            // the number of unfinished tasks
 	delayed        []*engine.Task // tasks that finished after waiting
 	task           engine.Task    // scratch space for the dispatching goroutine
-	offsets        []replyOffset  // where the replies of each task that did not wait end
+	offsets        []replyOffset  // for each task, where the response ended after it was dispatched
 	result         engine.TaskResult
 	budget         reply.Budget // what remains of the limit on the round's replies
 }
@@ -44,7 +44,8 @@ type vote struct {
 	prepared    bool
 	wasPrepared bool                     // It prepared before the latest round, which only confirms its locks.
 	undecided   []topology.IncarnationID // participants whose yes vote is still missing
-	// It has given its yes vote or started polling, or a previous incarnation may have.
+	// votedYes is set once the participant has voted yes or started polling the others. It is also set for a restored
+	// participant, whose previous incarnation may have done so.
 	votedYes          bool
 	coordinatorFailed bool // The coordinator has left the decision to the participants.
 	assumedYes        bool // A participant that was lost with its data has been counted as a yes.
@@ -54,7 +55,8 @@ type vote struct {
 // endState is the state of a participant that has ended.
 type endState struct {
 	era uint32
-	// It must not be forgotten, because the coordinator does not know the outcome or asked to retain it.
+	// pinned keeps the participant from being forgotten, because the coordinator does not know the outcome or has asked
+	// to retain it.
 	pinned bool
 	listed bool        // It is queued to be forgotten with its era.
 	ending atomic.Bool // Its shards are still being told the outcome.
@@ -72,8 +74,8 @@ const (
 type replyOffset struct{ out, ends int }
 
 // confirming reports whether p is prepared and is waiting for its shards to confirm that they still hold its locks. It
-// must not abort in that state, because the participant on the coordinator's node counts as a yes once that node is
-// down.
+// must not abort in that state: if p is on the coordinator's node and that node goes down, the other participants count
+// p as a yes.
 func (p *participant) confirming() bool { return p.wasPrepared && p.state == running }
 
 func (p *participant) ended() bool { return p.state >= committed }

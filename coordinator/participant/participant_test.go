@@ -12,7 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// net is a set of processes whose participants exchange messages instantly. Incarnation 9 coordinates all sagas.
+// testCluster is a set of processes whose participants exchange messages instantly. Incarnation 9 coordinates all
+// sagas.
 type net struct {
 	t          *testing.T
 	now        int64
@@ -146,7 +147,7 @@ func (n *net) expect(what, got, want string) {
 	}
 }
 
-// did checks the tasks that a node's shards have been given since the last check.
+// expectTasks checks the tasks that a node's shards have been given since the last check.
 func (n *net) did(at topology.IncarnationID, want ...string) {
 	n.t.Helper()
 	if m := n.nodes[at]; !slices.Equal(m.tasks, want) {

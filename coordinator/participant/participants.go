@@ -21,12 +21,13 @@ type Host interface {
 	Prefetch(saga engine.SagaID, work []engine.Work) int
 	// SendResponse sends a response to the coordinator of its saga. The response may be lost.
 	SendResponse(a *engine.SagaResponse)
-	// SendRequest sends a request to the saga's participant in another incarnation. The request may be lost.
+	// SendQuery sends a request to the saga's participant in another incarnation. The request may be lost.
 	SendQuery(to topology.IncarnationID, o *engine.SagaRequest)
 	// Status returns what this node knows about an incarnation.
 	Status(p topology.IncarnationID) Status
-	// Successor returns the incarnation that now responds for p's votes, and its status. That is p itself, even if
-	// another node has adopted it, or a later incarnation of the same member that recovered p's data from disk.
+	// Successor returns the incarnation that now responds for p's votes, and its status. If the same member has
+	// restarted and recovered p's data from disk, that is the later incarnation. Otherwise it is p itself, even if
+	// another node has adopted p.
 	Successor(p topology.IncarnationID) (topology.IncarnationID, Status)
 	// AnyMemberMissing reports whether any member is down or unreachable. Such a member may ask for an outcome later
 	// even if it has no disk, because its process may be alive.
@@ -264,7 +265,8 @@ func (n *Participants) commit(s *stripe, o *engine.SagaRequest) *engine.SagaResp
 		if o.RetainOutcome {
 			p.pinned = true
 		} else if o.NoResponse {
-			// The saga has ended everywhere. Any other request may predate one that asked to retain the outcome.
+			// A commit that expects no response means that the saga has ended everywhere. Any other commit may be older
+			// than the request to retain the outcome, so it must not unpin.
 			s.unpin(n, p, o.Era)
 		}
 		kept = p.pinned

@@ -23,8 +23,8 @@ const (
 	// outcomeRetention is how long the outcome of a saga whose coordinator is gone is remembered while all members are
 	// present.
 	outcomeRetention = 10 * 60 * 1000
-	// maxTickGap is the most time between two Ticks that counts toward timeouts. A longer gap means that the clock
-	// jumped, or that this node was paused and could not be polled.
+	// maxTickGap limits how much of the time between two Ticks counts toward timeouts. A longer gap means that the
+	// clock jumped, or that this node was paused and could not be polled.
 	maxTickGap = 30_000
 )
 
@@ -186,8 +186,8 @@ func (s *stripe) overdue(now int64, missing bool) (ids []engine.SagaID) {
 	return ids
 }
 
-// checkSilent handles a participant that has not heard from its coordinator for a while. It reminds the coordinator,
-// resolves the saga without it, or forgets the outcome.
+// checkUnresponsive handles a participant that has not heard from its coordinator for a while. It reminds the
+// coordinator, resolves the saga without it, or forgets the outcome.
 func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 	s.mu.Lock()
 	p := s.live[id]
@@ -203,14 +203,15 @@ func (n *Participants) checkSilent(s *stripe, id engine.SagaID, now int64) {
 	}
 	switch {
 	case p.ended() && silence >= outcomeRetention && (gone || p.coordinatorFailed && p.pinned):
-		// Otherwise a member that is missing or has just returned may still ask.
+		// Forget the outcome only if all members have been present for a while, because one that is missing or has just
+		// returned may still ask for it.
 		if p.lastContact = now; now-s.allPresentSince >= outcomeRetention {
 			s.forget(p)
 		}
 		if gone {
 			delete(s.eras, coordinator) // That incarnation will start no further eras.
 		}
-	case p.votedYes && !p.ended(): // It has left the decision to the participants permanently.
+	case p.votedYes && !p.ended(): // Once it has voted yes, only the participants can decide.
 		n.resolve(s, p, coordinator, now)
 		return
 	case status == Up && silence >= reminderInterval:
@@ -267,7 +268,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.I
 		engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: p.saga, Attempt: p.attempt, From: self}
 	var doubt []engine.Work
 	if cut := n.anyHasStatus(Partitioned, ask); !decided && (cut || n.anyHasStatus(Down, ask)) {
-		if cut { // A partitioned node has already been waited for.
+		if cut { // A node counts as partitioned only after a timeout, so do not wait for it again.
 			p.unansweredPolls = max(p.unansweredPolls, pollsBeforeInDoubt-1)
 		}
 		if p.unansweredPolls++; p.unansweredPolls == pollsBeforeInDoubt {

@@ -13,9 +13,9 @@ const (
 )
 
 // PlanOpsBalance returns a swap of two shards that shifts traffic from a busy member to the idlest one, or nil if no
-// swap helps. It is meant for a cluster in which Plan, given minLoadDiff, finds no moves, and it preserves that
-// property, because the two would otherwise undo each other's moves forever. minOpsDiff is the difference in commands
-// per second that is always tolerated.
+// swap helps. It should be called only when Plan, given minLoadDiff, finds no moves. It returns only a swap after which
+// Plan still finds none, because the two functions would otherwise undo each other's moves forever. minOpsDiff is the
+// difference in commands per second that is always tolerated.
 func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
 	p := newPlanner(shards, members)
 	if p.assignCurrent(members); len(p.nodes) < 2 {

@@ -197,7 +197,7 @@ func (p *planner) setQuotas(unassigned int) {
 	}
 }
 
-// precedes reports whether n should receive an extra shard before o does. each is the base quota.
+// precedes reports whether n should receive an extra shard, beyond baseQuota, before other does.
 func (n *node) precedes(o *node, each int) bool {
 	if a, b := len(n.shards) > each, len(o.shards) > each; a != b {
 		return a
@@ -263,7 +263,8 @@ func (p *planner) balanceCounts() {
 	}
 }
 
-// moreImbalanced reports whether n has a larger deficit than o, or a larger surplus if sign is -1. Load breaks ties.
+// moreImbalanced reports whether n has a larger deficit than other, or a larger surplus if sign is -1. Load breaks
+// ties.
 func (n *node) moreImbalanced(o *node, sign int) bool {
 	if a, b := sign*n.deficit(), sign*o.deficit(); a != b {
 		return a > b

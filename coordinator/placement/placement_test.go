@@ -250,7 +250,7 @@ func TestZonesShareInProportion(t *testing.T) {
 			has[members[(n-1)/2].Zone] += c
 		}
 		for z, n := range size {
-			// Require |has - shards*n/members| < 2, because rounding can occur twice.
+			// Require |zoneShards - shards*n/members| < 2, because rounding can occur twice.
 			if d := has[z]*len(members) - len(shards)*n; d >= 2*len(members) || -d >= 2*len(members) {
 				t.Fatalf("zone %s, with %d of %d members, has %d of %d shards", z, n, len(members), has[z], len(shards))
 			}

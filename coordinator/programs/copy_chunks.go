@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// This file copies large collections in chunks. See saga.SliceLimits.
+// This file copies large collections in chunks. See saga.ChunkLimits.
 
 // imageStep returns the step that reads a key's value in the form that ~put accepts. For a large collection the step
 // returns only the number of elements.
@@ -31,7 +31,7 @@ func parseCopySource(t *saga.Tx, resp []byte) copySource {
 	return copySource{exists: v.Bulk != nil, image: v.Bulk}
 }
 
-// copyInChunks copies the large value at from to the key to in database db.
+// copyInChunks copies the large value at src to the key dst in database db.
 func copyInChunks(t *saga.Tx, from []byte, db int, to []byte, event string) {
 	selected := t.DB
 	defer func() { t.DB = selected }()

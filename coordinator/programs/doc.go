@@ -3,5 +3,5 @@
 //
 // Each command consists of a command.Spec and a saga.Program. A program is sequential code that runs steps on shards
 // and writes one reply. Package saga makes it atomic, so programs do not deal with locks, messages or nodes themselves.
-// Large values are processed in chunks, so that no single step keeps a shard busy for long; see saga.SliceLimits.
+// Large values are processed in chunks, so that no single step keeps a shard busy for long; see saga.ChunkLimits.
 package programs

@@ -244,8 +244,8 @@ func keyExists(t *saga.Tx, key []byte) bool {
 	return v.Int == 1
 }
 
-// readCopySource returns the value at from. With checkDest it also reports whether the key to exists in database db, in
-// which case the returned value may have no image.
+// readCopySource returns the value at src. With checkDest it also reports whether dst exists in database db. If dst
+// exists, the returned value may have no image.
 func readCopySource(t *saga.Tx, from []byte, db int, to []byte, checkDest bool) (value copySource, destExists bool) {
 	// Reading the image up front is worth its cost only if it saves a round trip.
 	if db != t.DB || checkDest && !t.Mode().Coordinated() {

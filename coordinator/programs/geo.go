@@ -67,7 +67,7 @@ var geoStoreArgs = []command.Arg{
 	{Name: "key", Type: command.ArgKey, KeySpec: 2, Token: "STOREDIST", Optional: true},
 }
 
-// geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER. options is the index of the first option.
+// geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER, whose options start at argument firstOption.
 func geoStoreKeys(options int) []command.KeySpec {
 	stored := func(arg string) command.KeySpec {
 		return command.KeySpec{
@@ -78,8 +78,8 @@ func geoStoreKeys(options int) []command.KeySpec {
 	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
 }
 
-// georadius runs the search on the source key's shard, which also validates the arguments. options is the index of the
-// first option.
+// georadius runs the search on the source key's shard, which also validates the arguments. The options start at
+// argument firstOption.
 func georadius(t *saga.Tx, step string, options int) {
 	into := []byte(nil)
 	for i := options; i+1 < len(t.Args); i++ {

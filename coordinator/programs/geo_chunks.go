@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// searchInChunks runs a search in chunks (see saga.SliceLimits) and returns the elements to store, or writes the error.
+// searchInChunks runs a search in chunks (see saga.ChunkLimits) and returns the elements to store, or writes the error.
 // step and args are the same as for searchInOneStep.
 func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement

@@ -12,7 +12,7 @@ import (
 )
 
 // LongRead is the name of the internal command that reruns a single-key read that proved too slow for an event loop. It
-// takes the arguments of the original command and produces the reply in chunks. See saga.SliceLimits.
+// takes the arguments of the original command and produces the reply in chunks. See saga.ChunkLimits.
 const LongRead = "~longread"
 
 var longReadSpec = command.Spec{

@@ -173,8 +173,8 @@ func (s *sorter) text(element int) []byte {
 	return text
 }
 
-// write sends the results for positions [from, end) to out. at maps a position and its element to the index of the
-// element's values in a lookup.
+// write sends the results for positions [from, end) to out. valueIndex maps a position and its element to the index of
+// the element's values in a lookup.
 func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at func(pos, element int) int) {
 	if s.store == nil && len(plan) > 0 {
 		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))

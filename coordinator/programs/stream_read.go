@@ -134,8 +134,8 @@ func (r *streamRead) parseKeys(t *saga.Tx, args [][]byte, grouped bool, noAck []
 	return true
 }
 
-// check validates the IDs, and also the keys and groups where the read steps would not do so in time. It writes the
-// first error.
+// check validates the IDs and writes the first error. It also checks the keys and groups up front if an ID is invalid
+// or if XREADGROUP reads several streams. In other cases the read steps report those errors.
 func (r *streamRead) check(t *saga.Tx) bool {
 	n, errReply := r.firstInvalidID()
 	if errReply == "" {

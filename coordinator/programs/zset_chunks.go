@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// This file reads and stores large sorted sets in chunks. See saga.SliceLimits.
+// This file reads and stores large sorted sets in chunks. See saga.ChunkLimits.
 
 // readZset returns n elements of a sorted set, starting at rank first, as an encoded array of members and scores.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {

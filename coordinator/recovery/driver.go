@@ -82,7 +82,7 @@ func (dr *Driver) Stop() {
 	dr.wg.Wait()
 }
 
-// ApplyTopology starts checkpointing the shards that were promoted on this node between before and d. They need a
+// ApplyTopology starts checkpointing the shards that were promoted on this node between before and topo. They need a
 // checkpoint because their data came from a replica, so the node's own log holds only later changes.
 func (dr *Driver) ApplyTopology(before, d *topology.Topology) {
 	if !dr.o.Storage.Durable() {
@@ -129,8 +129,8 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 	}
 }
 
-// ShardsDurable reports whether all shards that this node is the primary of in the given layout version are in its own
-// data directory.
+// ShardsDurable reports whether the node's own data directory holds every shard for which it is the primary in the
+// given layout version.
 func (dr *Driver) ShardsDurable(layout uint64) bool {
 	d := dr.o.Env.Topology.Load()
 	closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }

@@ -66,7 +66,7 @@ type Node struct {
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
 	mu         sync.Mutex
-	maxStarted uint64            // the highest number that an already started recovery point can get
+	maxStarted uint64            // the highest number that a recovery point already in progress can be assigned
 	round      uint64            // the round for which output is held back
 	outputHold *changelog.Reader // a log reader that never commits, or nil if no output is held back
 }
@@ -99,8 +99,8 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	if n.outputHold != nil {
 		n.outputHold.Close()
 	}
-	// Adding a reader also ends the chunk that the other readers get next, so a frame on disk ends exactly at this
-	// position.
+	// Adding a reader also ends the current chunk of records for the other readers, so a frame on disk ends exactly at
+	// this position.
 	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 	if hold, release := min(r.Hold, maxHold), func() { n.release(r.Round) }; n.After != nil {
 		n.After(hold, release)
@@ -125,9 +125,9 @@ func (n *Node) release(round uint64) bool {
 // pollInterval is how often AwaitNewPoint checks the catalog.
 const pollInterval = 10 * time.Millisecond
 
-// AwaitNewPoint returns nil once the cluster can no longer return to a point in time before the call. That takes about
-// a second, or no time if the cluster has no recovery points. If no new recovery point arrives within maxAge, it
-// invalidates the latest one.
+// AwaitNewPoint returns nil once recovery can no longer roll the cluster back to a time before the call. That takes
+// about a second, and is immediate if the cluster has no recovery points. If no new recovery point arrives within
+// maxAge, it invalidates the latest one.
 func (n *Node) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
 	old := n.maxStarted // Recovery points up to this number may predate the call.

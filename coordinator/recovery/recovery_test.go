@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// world is a cluster whose nodes have logs and infinitely fast disks.
+// world is a simulated cluster whose nodes have logs and infinitely fast disks.
 type world struct {
 	d          *topology.Topology
 	nodes      []*Node

@@ -22,8 +22,8 @@ type DiskOptions struct {
 	// MinRewriteSize returns the size in bytes above which a replica's files are rewritten, provided that they are also
 	// more than twice as large as its data.
 	MinRewriteSize func() int64
-	// ShardsDurable reports whether all shards that the node owns in the given layout version are in its own data
-	// directory.
+	// ShardsDurable reports whether the node's own data directory holds every shard for which it is the primary in the
+	// given layout version.
 	ShardsDurable func(layout uint64) bool
 	// AwaitRecoveryPoint blocks until recovery can no longer truncate the log to before the current position; see
 	// recovery.Node.AwaitNewPoint.
@@ -89,7 +89,7 @@ func (dm diskManager) open(c *localReplica, reload bool) {
 }
 
 // write appends received frames to the replica's files. reset indicates that one of them is a frameReset. The caller
-// must hold c.mu.
+// must hold replica.mu.
 func (dm diskManager) write(c *localReplica, frames []byte, reset bool) {
 	f := c.disk.files
 	if f == nil || len(frames) == 0 {
@@ -106,7 +106,7 @@ func (dm diskManager) write(c *localReplica, frames []byte, reset bool) {
 	dm.handleError(c, err)
 }
 
-// appendFrame writes a frame that did not come from the replica's link. The caller must hold c.mu.
+// appendFrame writes a frame that did not come from the replica's link. The caller must hold replica.mu.
 func (dm diskManager) appendFrame(c *localReplica, frame []byte) {
 	if f := c.disk.files; f != nil {
 		dm.handleError(c, f.appendFrame(frame))
@@ -114,7 +114,7 @@ func (dm diskManager) appendFrame(c *localReplica, frame []byte) {
 }
 
 // handleError deletes a replica's files if err is not nil, so that they cannot be mistaken for a complete replica. The
-// caller must hold c.mu.
+// caller must hold replica.mu.
 func (dm diskManager) handleError(c *localReplica, err error) {
 	if err == nil {
 		return
@@ -199,7 +199,7 @@ func (dm diskManager) saveForSwitchback(d *topology.Topology) {
 func (dm diskManager) unsavedShards(c *localReplica) (count uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Otherwise the older files hold every shard.
+	// During a rewrite, nothing counts as missing if the older files hold every shard of the current layout.
 	if c.disk.files != nil &&
 		(c.disk.obsoleteBefore == 0 || c.disk.completeLayout != dm.opts.Topology.Load().LayoutVersion()) {
 		count = uint64(c.standby.UnsavedCount())
@@ -225,8 +225,9 @@ func (dm diskManager) flush(f *replicaFiles) error {
 	return f.Sync()
 }
 
-// appliedEpoch returns the epoch of the last topology that this node applied. It returns 0 while the files of c may be
-// the only durable copy of shards that were switched over to this node. It runs on the replica's apply goroutine.
+// appliedEpoch returns the epoch of the last topology that this node applied. It returns 0 while the replica's files
+// may be the only durable copy of shards that were switched over to this node. It runs on the replica's apply
+// goroutine.
 func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
 	epoch := dm.topologyEpoch()
 	c.mu.Lock()
@@ -238,13 +239,13 @@ func (dm diskManager) appliedEpoch(c *localReplica) uint64 {
 	return epoch
 }
 
-// isInSync reports whether c is an in-sync replica that holds all of its primary's shards.
+// isInSync reports whether the replica is in sync and holds all of its primary's shards.
 func isInSync(d *topology.Topology, c *localReplica) bool {
 	return slices.Contains(d.InSyncReplicas(c.primary.Member), d.LocalMember())
 }
 
 // rewriteDue reports whether a replica's files should be rewritten, because they have grown too large or a retry after
-// a disk error is due. The caller must hold c.mu.
+// a disk error is due. The caller must hold replica.mu.
 func (dm diskManager) rewriteDue(c *localReplica) bool {
 	if f := c.disk.files; f != nil {
 		return f.Bytes() > max(dm.opts.Disk.MinRewriteSize(), 2*c.disk.savedBytes, 2*c.standbyRef.Load().Used())
@@ -300,7 +301,8 @@ func (dm diskManager) save(c *localReplica, d *topology.Topology) {
 		case more && c.position != seen:
 			seen, pause = c.position, savePauseFactor*time.Since(began)
 		case !more && c.disk.files != nil:
-			// Otherwise the old files may be the only copy of shards switched over to this node.
+			// Keep the old files until this node's shards are durable, because they may be the only copy of shards that
+			// were switched over to this node.
 			if dm.opts.Disk.ShardsDurable(dm.opts.Topology.Load().LayoutVersion()) {
 				prev, c.disk.obsoleteBefore = c.disk, 0
 			}
@@ -340,7 +342,7 @@ func (dm diskManager) removeObsolete() {
 }
 
 // Sync waits until each local replica that the catalog lists as in sync has received its primary's log up to the
-// recovery point, and syncs its files. all is false if any of those replicas is not completely on disk.
+// recovery point, and syncs its files. complete is false if any of those replicas is not completely on disk.
 func (mgr *Manager) Sync(ctx context.Context, at *catalog.RecoveryPoint) (all bool, err error) {
 	all = true
 	d := mgr.opts.Topology.Load()

@@ -180,7 +180,7 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 			delete(c.HandedOff, n)
 			return s.KS
 		}
-		// Later primaries may have failed before they opened the shard.
+		// Accept an older epoch, because later primaries may have failed before they opened the shard.
 		if s, ok := c.Shards[n]; ok && s.Epoch <= epoch && (newest == nil || s.Epoch > newest[n].Epoch) {
 			newest = c.Shards
 		}

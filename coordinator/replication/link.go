@@ -41,8 +41,8 @@ const (
 	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes; see
 	// diskManager.appliedEpoch.
 	frameGetEpoch
-	// frameSwitchedOver appears only in replica files. It records that this node took over a shard in its state at that
-	// point. The shard index follows as 4 bytes.
+	// frameSwitchedOver appears only in replica files. It marks the point at which this node became a shard's primary.
+	// The shard index follows as 4 bytes.
 	frameSwitchedOver
 	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
 	// of 0 also means that its files were synced, unless appendfsync is no.
@@ -295,7 +295,7 @@ func (l *replicaLink) checkLiveness(suspected bool) {
 		limit = min(max(suspectedTimeoutTicks, 3*l.slowestAck), maxTimeoutTicks)
 	}
 	if l.silentTicks++; l.silentTicks > limit {
-		// Allow more time in future, in case it recovers.
+		// Raise the timeout, in case the replica is merely slow and recovers.
 		l.silentTicks, l.slowestAck, l.decayIn = 0, limit, slowAckHalfLife
 		select {
 		case l.unresponsive <- struct{}{}:

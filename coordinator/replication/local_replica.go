@@ -136,7 +136,7 @@ func (c *localReplica) acknowledge() error {
 	return err
 }
 
-// applyOrQueue applies a frame inline if possible, and otherwise queues it. The caller must hold c.mu.
+// applyOrQueue applies a frame inline if possible, and otherwise queues it. The caller must hold r.mu.
 func (c *localReplica) applyOrQueue(b []byte) error {
 	if !c.applying {
 		if done, err := c.standby.TryApplyInline(b); done || err != nil {
@@ -287,7 +287,7 @@ func (c *localReplica) stop() bool {
 	return !wasClosed
 }
 
-// whenApplied waits until all received frames have been applied, and then calls f with c.mu held. If the replica has
+// whenApplied waits until all received frames have been applied, and then calls f with r.mu held. If the replica has
 // been stopped, it returns false without calling f.
 func (c *localReplica) whenApplied(f func()) bool {
 	c.mu.Lock()
@@ -335,8 +335,8 @@ func (c *localReplica) extractShards(shards []int) (all map[int]replay.Shard, er
 	return all, err
 }
 
-// dropMovedShards frees the shards that the primary no longer owns in d. This node must already have extracted the
-// shards that d assigns to it.
+// dropMovedShards frees the shards that topo no longer assigns to the primary. This node must already have extracted
+// the shards that topo assigns to it.
 func (c *localReplica) dropMovedShards(d *topology.Topology) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

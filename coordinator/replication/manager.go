@@ -77,8 +77,8 @@ type Manager struct {
 	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is not
 	// trimmed while there are any.
 	restarting map[topology.MemberNumber]topology.IncarnationID
-	// applied is the last topology passed to ApplyTopology. The node has already promoted every shard that it assigns
-	// here.
+	// applied is the last topology passed to ApplyTopology. Every promotion that it assigns to this node has already
+	// happened.
 	applied *topology.Topology
 }
 
@@ -148,8 +148,8 @@ func (mgr *Manager) Stop() {
 	mgr.opts.Network.Close()
 }
 
-// ApplyTopology starts and stops replicating to other nodes as d requires, and frees local replicas that are no longer
-// needed. Calls must not overlap.
+// ApplyTopology starts and stops replicating to other nodes as topo requires, and frees local replicas that are no
+// longer needed. Calls must not overlap.
 func (mgr *Manager) ApplyTopology(d *topology.Topology) {
 	mgr.selectReplicas(d)
 	mgr.releaseUnneeded(d)
@@ -168,7 +168,7 @@ func (mgr *Manager) CloseLinks() {
 	}
 }
 
-// selectReplicas starts replicating to the nodes that d calls for. Replicas that are no longer wanted are kept until
+// selectReplicas starts replicating to the nodes that topo calls for. Replicas that are no longer wanted are kept until
 // their replacements are in sync.
 func (mgr *Manager) selectReplicas(d *topology.Topology) {
 	mgr.mu.Lock()
@@ -242,15 +242,15 @@ func (mgr *Manager) removeReplica(replica *remoteReplica) {
 	}
 }
 
-// disconnectedRetention is how long a disconnected local replica is kept although the catalog does not list it as in
-// sync. The catalog may be about to do so.
+// disconnectedRetention is how long a disconnected local replica is kept when the catalog does not list it as in sync.
+// It is not freed immediately because the catalog may be about to list it.
 const disconnectedRetention = 10 * time.Second
 
 // outcomeRetention is how long a replica is kept for its transaction outcomes; see failover.HoldsOutcomes. It is far
 // longer than two failovers take.
 const outcomeRetention = time.Minute
 
-// releaseUnneeded frees the replica data that is no longer needed in topology d.
+// releaseUnneeded frees the replica data that is no longer needed in topo.
 func (mgr *Manager) releaseUnneeded(d *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
@@ -345,7 +345,7 @@ func (mgr *Manager) Collect(budget time.Duration) {
 	}
 }
 
-// register installs c as the local replica of its primary, carrying over the data received on an earlier link. It
+// register installs replica as the local replica of its primary, carrying over the data received on an earlier link. It
 // returns false if the Manager has stopped.
 func (mgr *Manager) register(c *localReplica) bool {
 	mgr.swapMu.Lock()

@@ -89,8 +89,8 @@ func (p promoter) survivorLinks() failover.Links {
 	return all
 }
 
-// handleReconcile answers a promotion candidate's request on behalf of a surviving replica. c is this node's replica of
-// the candidate, and the call runs on its apply goroutine.
+// handleReconcile answers a promotion candidate's request on behalf of a surviving replica. replica is this node's
+// replica of the candidate, and the call runs on its apply goroutine.
 func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []byte {
 	var s failover.Message
 	if json.Unmarshal(request, &s) != nil || s.Failed == c.primary.IncarnationID {

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// failoverRig has a primary that fails, a promotion candidate that holds its log, and a surviving replica that holds
-// the logs of both.
+// failoverFixture has a primary that fails, a promotion candidate that holds its log, and a surviving replica that
+// holds the logs of both.
 type failoverRig struct {
 	*pair
 	candidate, survivor *Manager
@@ -35,8 +35,8 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	return l
 }
 
-// newFailoverRig returns a rig whose primary has failed before its last records reached one replica. behind selects
-// that replica: 0 for the candidate and 1 for the survivor.
+// newFailoverFixture returns a fixture whose primary has failed before its last records reached one replica. behind
+// selects that replica: 0 for the candidate and 1 for the survivor.
 func newFailoverRig(t *testing.T, behind int) *failoverRig {
 	r := &failoverRig{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
@@ -77,8 +77,8 @@ func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promot
 	r.topo.Advance(&d)
 }
 
-// TestSurvivorCanBePromoted verifies that a surviving replica can take over from the candidate without a full sync,
-// whichever of the two had more of the failed primary's log.
+// TestSurvivorCanBePromoted verifies that a surviving replica can be promoted in place of the candidate without a full
+// sync, whichever of the two had more of the failed primary's log.
 func TestSurvivorCanBePromoted(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -141,7 +141,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.replica = New(o)
-	p.replica.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
+	p.replica.releaseUnneeded(d) // A link starts only after the replica has applied the primary's topology.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {

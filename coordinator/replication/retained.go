@@ -64,8 +64,8 @@ func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
 	return nil
 }
 
-// baseFromOtherReplica is like baseKeyspace, for a switchover between two other nodes that this node both replicates.
-// It takes the shard from the replica of the old primary. wait is true if the data may become available soon.
+// baseFromOtherReplica is like baseKeyspace, for a switchover between two other nodes when this node is a replica of
+// both. It takes the shard from the replica of the old primary. wait is true if the data may become available soon.
 func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
 	d := mgr.opts.Topology.Load()
 	if d.ReplicationFactor <= 2 || d.LocalMember() == nil {
@@ -78,7 +78,8 @@ func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.applying || c.closed { // do not block, because its apply goroutine may be waiting for the caller's
+	// Do not block, because this replica's apply goroutine may be waiting for the calling goroutine.
+	if c.applying || c.closed {
 		return nil, !c.closed
 	}
 	s, err := c.standby.Detach(shard) // complete, because the log was committed before the switchover

@@ -181,9 +181,9 @@ func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error 
 	}
 }
 
-// awaitSaved waits until the replica's files hold all its shards and are synced, or until wanted returns false. A shard
-// that the replica used to own starts from data in its memory, not from these files. Without this wait, the shard would
-// be lost if the replica crashed between the switchover and its first checkpoint.
+// awaitSaved waits until the replica's files hold all its shards and are synced, or until wanted returns false. If the
+// replica was a shard's previous primary, that shard starts from data in its memory, which is not in these files yet.
+// Without this wait, the shard would be lost if the replica crashed between the switchover and its first checkpoint.
 func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted func() bool) error {
 	for wanted() {
 		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)

@@ -20,7 +20,7 @@ type Policy struct {
 	OnScriptCalls func(calls []ScriptCall)
 }
 
-// maxDenials is the most denials of one call that are reported to ACL LOG.
+// maxDenials limits how many denials of one call are reported to ACL LOG.
 const maxDenials = 1024
 
 var deniedInScript = [...]reply.Error{

@@ -18,7 +18,7 @@ type Batch struct {
 	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
 
-	heads       reply.Writer // what the calls replied before their steps ran
+	heads       reply.Writer // the part of each call's reply that was written before its steps ran
 	parts       []batchPart
 	steps       []Step
 	stepScratch []Step

@@ -29,8 +29,8 @@ func (r *registry) ScriptKeys(call *Call) int {
 // SetScripts makes the call that Reset returned execute a batch of scripts. See ScriptKeys.
 func (g *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.byName[scriptsName] }
 
-// runScripts is the program of a batch of scripts. If it is stopped, Batch.Ends covers the scripts before the one that
-// caused it.
+// runScripts is the program of a batch of scripts. If a script stops the batch, Batch.Ends holds only the replies of
+// the scripts before it.
 func runScripts(t *Tx) {
 	outer := t.Call
 	g := outer.Batch

@@ -67,7 +67,8 @@ type Coordinator struct {
 	noWorkspace bool               // A workspace diverged from the shards, so later attempts run without one.
 	failure     reply.Error        // if set, the call fails with this error instead of being retried
 	escalator   Escalator          // nil if the program may run for as long as it needs
-	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
+	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched input. Later attempts
+	// exempt such rounds from the limit.
 	largeInput bool
 
 	attemptState
@@ -88,7 +89,7 @@ type attemptState struct {
 	retainOutcome bool   // A participant is unreachable, so all must retain the commit.
 	failed        bool   // The reply is an error from the coordinator, not from the program.
 	inDoubt       bool   // The outcome is left to the participants.
-	inEra         bool   // The saga is counted in its era.
+	inEra         bool   // The saga is counted in its era; see participant.Eras.
 	era           uint32 // the era in which it began to commit
 }
 
@@ -159,7 +160,8 @@ func (c *Coordinator) proceed() {
 		if c.mustAbort && c.phase < committing {
 			c.abort()
 		}
-		if c.phase == aborting && c.refused { // The local participant must not vote yes to one that missed the no vote.
+		// Abort locally too, or the local participant could vote yes to a participant that missed the no vote.
+		if c.phase == aborting && c.refused {
 			if i := c.links.indexToAbort(c.topo.Self); i >= 0 {
 				c.sendDecision(i, engine.RequestAbort)
 			}
@@ -234,7 +236,8 @@ func (c *Coordinator) conclude() {
 		}
 	case writes:
 		c.commit()
-	case len(c.links) > 1 && c.env.Liveness.fenced(): // What it read locally may be older than what it read elsewhere.
+	case len(c.links) > 1 && c.env.Liveness.fenced():
+		// Without a lease, its local reads may be older than its remote reads.
 		c.failure, c.mustAbort = ErrDown, true
 	default:
 		c.reply() // There is nothing to decide, because all reads were made under locks that are still held.
@@ -282,8 +285,8 @@ func (c *Coordinator) prepare() bool {
 }
 
 // commit tells all participants to commit and replies to the client without waiting for them. That is safe because
-// their keys stay locked until they have committed. The reply comes second, because it must wait until this node's
-// changes are in its log.
+// their keys stay locked until they have committed. The commit requests go first, because the reply must wait until
+// this node's changes are in its log.
 func (c *Coordinator) commit() {
 	c.phase.to(committing)
 	c.broadcastDecision(engine.RequestCommit)
@@ -300,8 +303,8 @@ func (c *Coordinator) broadcastDecision(how engine.RequestKind) {
 	}
 }
 
-// release ends a read-only saga without waiting for responses. A participant that misses the request will ask, and has
-// nothing to roll back.
+// release ends a read-only saga without waiting for responses. A participant that misses the request contacts the
+// coordinator later, and has nothing to roll back.
 func (c *Coordinator) release() {
 	for i := range c.links {
 		l := &c.links[i]
@@ -312,8 +315,9 @@ func (c *Coordinator) release() {
 	c.phase.to(ended)
 }
 
-// enterEra counts the saga in its era until it has committed everywhere. An aborted saga need not be counted, because a
-// participant that has forgotten it votes no anyway.
+// enterEra counts the saga in the current era (see participant.Eras), which keeps participants from forgetting its
+// outcome until it has committed everywhere. An aborted saga need not be counted, because a participant that has
+// forgotten it votes no anyway.
 func (c *Coordinator) enterEra() {
 	if !c.inEra && !c.retainOutcome {
 		c.era, c.inEra = c.env.Eras.Enter(), true
@@ -369,8 +373,8 @@ func (c *Coordinator) Tick() {
 	c.proceed()
 }
 
-// Abandon ends the coordinator in any phase and unwinds its program. It ignores a further panic during that, which adds
-// no information and must not stop the supervisor.
+// Abandon ends the coordinator in any phase and unwinds its program. It ignores a panic during the unwinding, because
+// that adds no information and must not stop the supervisor.
 func (c *Coordinator) Abandon() {
 	c.leaveEra()
 	for i := range c.links {

@@ -8,8 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// run is one execution of a plan, or of a program as a coroutine. It implements executor. The method next runs it until
-// it needs something, which it leaves in steps or localCall. The coordinator provides that and calls next again.
+// run is one execution of a plan, or of a program as a coroutine. It implements executor. Each call of next resumes it
+// until it finishes, needs steps to be run, or needs localCall to be run. The coordinator does that work and calls next
+// again.
 type run struct {
 	plan          *Plan // nil for a coroutine
 	tx            Tx

@@ -37,7 +37,7 @@ type Env struct {
 	KeyCounters engine.NodeCounters // accumulates the counters of the shards that this node has closed
 	Tracking    *engine.Tracking    // sends invalidations for client-side caching; nil if no client can cache keys
 
-	// Slices limits how much of a large value a command handles at a time.
+	// Chunks limits how much of a large value a command handles at a time.
 	Slices SliceLimits
 	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
 	Cold atomic.Bool

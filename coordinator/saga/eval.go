@@ -325,7 +325,7 @@ type ScriptCall struct {
 }
 
 const (
-	// maxCalls is the most calls of one script that are recorded.
+	// maxCalls limits how many calls of one script are recorded.
 	maxCalls = 1 << 16
 	// maxMonitorBytes limits the arguments that one script saves for MONITOR. Later calls are shown by name only.
 	maxMonitorBytes = 16 << 20

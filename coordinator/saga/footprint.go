@@ -14,7 +14,7 @@ type footprint struct {
 	env  *Env
 	keys []keyRef
 	need shard.Set
-	// whole holds the shards in which the call needs every key.
+	// fullShards holds the shards in which the call needs every key.
 	whole      shard.Set
 	keyScratch []command.KeyPos
 }

@@ -32,8 +32,8 @@ func checkLimit(w *reply.Writer) {
 	}
 }
 
-// copiesData reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply limit,
-// because it is no larger than the data. BITOP of thirty large bitmaps is an example.
+// fetchesInput reports whether steps fetch a program's input from distinct keys. Such a round may exceed the reply
+// limit, because its replies are no larger than the stored data. BITOP of thirty large bitmaps is an example.
 func (t *Tx) copiesData(steps []Step, w *reply.Writer) bool {
 	if w != &t.scratch && w.Borrowed == nil || t.Call.Allowance == engine.Probation {
 		return false
@@ -80,8 +80,9 @@ func (c *Coordinator) onRoundTooLarge() {
 // failTooLarge aborts the saga without retrying it.
 func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Allowance.LimitError(), true }
 
-// noteFailedParticipants puts the call on probation if a node that received steps of the last attempt has failed since,
-// because those steps may have caused the failure. The calls of a batch stay on probation when they run separately.
+// noteFailedParticipants gives the call the limit class engine.Probation if a node that received steps of the last
+// attempt has failed since, because those steps may have caused the failure. The calls of a batch keep that class when
+// they run separately.
 func (c *Coordinator) noteFailedParticipants() {
 	if len(c.links) == 0 {
 		return

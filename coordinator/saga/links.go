@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// link is a coordinator's state for one participant.
+// participantState is a coordinator's state for one participant.
 type link struct {
 	to          topology.MemberNumber
 	incarnation topology.IncarnationID
@@ -29,7 +29,7 @@ type link struct {
 	ends []int // where each reply ends in out
 }
 
-// links holds the participants of an attempt, in order of first use.
+// participantList holds the participants of an attempt, in order of first use.
 type links []link
 
 // indexOfMember returns the index of the participant on a member, or -1 if there is none.
@@ -87,8 +87,8 @@ func (l *link) releaseEraHold(e *Env, era uint32) {
 type coordinatorBuffers struct {
 	planRun run
 	request engine.SagaRequest
-	work    []int32 // by shard, its 1-based index in the request's Work
-	starts  []int32 // by index in Work, the number of preceding replies
+	work    []int32 // for each shard, its 1-based index in the request's Work, or 0
+	starts  []int32 // for each element of Work, the number of replies that precede it
 	replies []byte  // the replies of the current round
 	ends    []int   // their end offsets
 }

@@ -14,8 +14,8 @@ const (
 	// confirmAfter is the number of milliseconds after which a coordinator counts as slow. Replacing a process that has
 	// exited, or declaring a node down, takes longer than that.
 	confirmAfter = catalog.MinRestartTime
-	// confirmAfterLapse is how many milliseconds a node's coordinators always confirm their locks after the node
-	// regains its lease. Other nodes may learn late that it was down, and later still that it is up again.
+	// confirmAfterLapse is the number of milliseconds after a node regains its lease during which its coordinators
+	// always confirm their locks. Other nodes may learn late that it was down, and later still that it is up again.
 	confirmAfterLapse = 30_000
 )
 

@@ -1,18 +1,18 @@
 package saga
 
-// SliceLimits bounds how long a command on large values keeps other clients waiting. Such a command leaves the event
+// ChunkLimits bounds how long a command on large values keeps other clients waiting. Such a command leaves the event
 // loop, runs in coordinated mode with locks on its own keys only, and splits its work into short steps. Each step
-// reads, looks up or stores one slice of the elements.
+// reads, looks up or stores one chunk of the elements.
 type SliceLimits struct {
-	// MaxInline is the most elements that a program may handle on an event loop or while it holds mailbox locks. That
-	// takes a few milliseconds.
+	// MaxInline is the maximum number of elements that a program may handle on an event loop or while it holds mailbox
+	// locks. Handling that many takes a few milliseconds.
 	MaxInline int
 	// PerStep is how many elements each step handles when there are more than MaxInline. That takes about a
 	// millisecond.
 	PerStep int
 }
 
-// DefaultSliceLimits holds the production limits. Tests lower them so that small values are sliced too.
+// DefaultChunkLimits holds the production limits. Tests lower them so that small values are chunked too.
 var DefaultSliceLimits = SliceLimits{MaxInline: 1 << 14, PerStep: 1 << 12}
 
 // Mode tells a program how it is being run. The result is the same in every mode, but the best choice of steps is not.
@@ -45,7 +45,7 @@ func (w Mode) LeaveBatch() {
 	}
 }
 
-// NeedsSlicing reports whether the program should handle n elements in slices. If n exceeds MaxInline, it first leaves
+// NeedsChunking reports whether the program should handle n elements in chunks. If n exceeds MaxInline, it first leaves
 // the event loop and the batch.
 func (w Mode) NeedsSlicing(n int) bool {
 	if n <= w.t.env.Slices.MaxInline {

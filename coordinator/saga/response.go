@@ -101,15 +101,16 @@ func (c *Coordinator) onUndelivered(l *link, reason engine.ResponseKind) {
 		c.mustAbort = true
 	case reason != engine.ResponseLost && c.phase == committing:
 		c.retainOutcomeFor(l)
-	case reason == engine.ResponseUnreachable: // It will eventually be reachable, down or partitioned.
-	default: // It is gone, or it will contact this node when it returns and be told to abort.
+	case reason == engine.ResponseUnreachable:
+		// Wait until the participant responds or is declared down or partitioned.
+	default: // Stop waiting. The participant is gone, or will be told to abort when it returns and contacts this node.
 		c.markResponded(l, l.kind)
 	}
 }
 
 // retainOutcomeFor handles a participant that cannot be told to commit. It may ask the other participants for the
-// outcome long after they would normally have forgotten it, so they are told to retain it. The saga then no longer has
-// to hold up its era.
+// outcome long after they would normally have forgotten it, so they are told to retain it. Once they have confirmed
+// that, the saga leaves its era (see participant.Eras), so that the outcomes of other sagas can be forgotten.
 func (c *Coordinator) retainOutcomeFor(unreachable *link) {
 	if unreachable.heldFor == 0 && unreachable.waiting {
 		_, as := c.env.topology().Successor(unreachable.incarnation)
@@ -157,8 +158,8 @@ func (c *Coordinator) onAborted(l *link) {
 }
 
 // onCommitted handles a participant that has committed, either on request or because the participants decided so while
-// they could not reach this node. If the participants must retain the outcome, a response without retained belongs to
-// an earlier request, and the latest request may have been lost.
+// they could not reach this node. Once the participants have been asked to retain the outcome, a response with retained
+// set to false is ignored: it answers an earlier request, and the latest one may have been lost.
 func (c *Coordinator) onCommitted(l *link, retained bool) {
 	if c.phase == committing {
 		if retained || !c.retainOutcome {
@@ -172,7 +173,7 @@ func (c *Coordinator) onCommitted(l *link, retained bool) {
 	c.broadcastDecision(engine.RequestCommit)
 }
 
-// fail replies to the client with an error, unless it already has a reply.
+// replyWithError replies to the client with an error, unless it already has a reply.
 func (c *Coordinator) fail(reason reply.Error) {
 	if c.replied {
 		return
@@ -185,8 +186,8 @@ func (c *Coordinator) fail(reason reply.Error) {
 }
 
 // abort aborts the current attempt. If remote participants may be prepared, the abort is not certain until one of them
-// has confirmed that it will never commit. The local participant waits for that confirmation, because it counts as
-// prepared if this node goes down.
+// has confirmed that it will never commit. The local participant is aborted only after that confirmation, because the
+// others count it as a yes vote if this node goes down.
 func (c *Coordinator) abort() {
 	c.run.stop()
 	c.phase.to(aborting)
@@ -196,7 +197,7 @@ func (c *Coordinator) abort() {
 		c.fail(c.failure)
 	}
 	for i := range c.links {
-		// A participant adopted by this node has responded immediately that the saga committed.
+		// A participant that failed over to this node may have reported a commit during the previous sendDecision.
 		if c.phase != aborting {
 			return
 		}
@@ -255,7 +256,7 @@ func (c *Coordinator) finishAbort() {
 	}
 }
 
-// Fence fails the call because the node may no longer serve and may never hear from the participants again.
+// HandleLeaseLoss fails the call because the node may no longer serve and may never hear from the participants again.
 func (c *Coordinator) Fence() {
 	if c.phase >= committing && c.phase != aborting && c.phase != awaitingTopology {
 		return
@@ -274,7 +275,7 @@ func (c *Coordinator) Fence() {
 	c.proceed()
 }
 
-// Fail handles a panic in the program or the coordinator. It aborts the saga unless that has already committed.
+// HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it has already committed.
 func (c *Coordinator) Fail() {
 	c.posted = false
 	switch {

@@ -25,7 +25,7 @@ type round struct {
 // participant's response.
 type stepLocation struct{ link, shard, reply int32 }
 
-// linkFor returns the index of the participant on a shard's primary, and adds one if necessary.
+// participantFor returns the index of the participant on a shard's primary, and adds one if necessary.
 func (c *Coordinator) linkFor(shard int) int {
 	primary := c.topo.Assignments[shard].Primary
 	if i := c.links.indexOfMember(primary); i >= 0 {
@@ -58,9 +58,9 @@ func (c *Coordinator) findParticipants() bool {
 	return true
 }
 
-// sendRound sends a round of the program's steps. The only round of a plan that writes also asks the participants to
-// prepare. The local participant goes first, and the others are asked only if it has prepared; package participant
-// explains why.
+// sendRound sends a round of the program's steps. A plan has a single round, so if the plan writes and has remote
+// participants, that round also carries the prepare request. The local participant goes first, and the others are asked
+// to prepare only if it has prepared; package participant explains why.
 func (c *Coordinator) sendRound(steps []Step, to *reply.Writer) {
 	if c.steps, c.dest = steps, to; !c.findParticipants() {
 		return
@@ -82,15 +82,15 @@ func (c *Coordinator) sendRound(steps []Step, to *reply.Writer) {
 	}
 	for i := range c.links {
 		if i != self && (first || c.hasStepsFor(i)) {
-			// Do not ask for votes once a participant has refused. It may be the local one, which would count as
-			// prepared.
+			// Do not ask for votes once a participant has refused. If the local one refused and this node then failed,
+			// the others would count it as a yes and commit.
 			c.sendRun(i, vote && !c.mustAbort)
 		}
 	}
 	c.known, c.whole = nil, nil
 }
 
-// linkKnownShards adds the participants for all keys and shards that are known in advance.
+// addKnownParticipants adds the participants for all keys and shards that are known in advance.
 func (c *Coordinator) linkKnownShards() {
 	for i := range c.known {
 		c.linkFor(c.known[i].shard)
@@ -151,7 +151,7 @@ func (c *Coordinator) buildRunRequest(i int, vote bool) *engine.SagaRequest {
 	return o
 }
 
-// workOn returns the request's work for a shard, and adds it if necessary.
+// workFor returns the request's work for a shard, and adds it if necessary.
 func (c *Coordinator) workOn(o *engine.SagaRequest, shard int) *engine.Work {
 	if at := c.work[shard]; at > 0 {
 		return &o.Work[at-1]
@@ -215,7 +215,7 @@ func (c *Coordinator) indexReplies(o *engine.SagaRequest, i int) {
 	}
 }
 
-// maxSearchedSteps is the most steps that lockKnown searches for a key, which avoids quadratic time. With more steps it
+// maxSearchedSteps limits how many steps lockKnown searches for a key, which avoids quadratic time. With more steps it
 // may request a lock twice, which is harmless.
 const maxSearchedSteps = 64
 

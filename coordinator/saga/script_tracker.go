@@ -25,7 +25,7 @@ type ScriptTracker struct {
 	now       int64            // the time of the latest tick, in Unix milliseconds
 	stopped   bool             // The node is shutting down.
 	announced bool             // The other nodes have been told about a slow script.
-	// others holds the other nodes that are running slow scripts.
+	// busyPeers holds the other nodes that are running slow scripts.
 	others map[topology.MemberNumber]busyNode
 }
 
@@ -83,13 +83,13 @@ type runningScript struct {
 	slow   bool          // It has exceeded the busy threshold.
 	call   *FunctionCall // nil for EVAL
 
-	executed int64 // execution time in milliseconds, as of measured
+	executed int64 // execution time in milliseconds, as of measuredAt
 	measured int64 // Unix milliseconds
 	waiting  bool  // The script is waiting for a lock, a shard, another node or its connection.
 }
 
-// maxExecutedPerTick is the most time, in milliseconds, that counts as execution between two measurements. Ticks come
-// every 100 ms, so a much longer gap means that the process was stopped or starved of CPU, or that the clock was set.
+// maxExecutedPerTick limits how many milliseconds between two measurements count as execution time. Ticks come every
+// 100 ms, so a much longer gap means that the process was stopped or starved of CPU, or that the clock was set.
 const maxExecutedPerTick = 500
 
 // measure brings the execution time up to now, in Unix milliseconds.

@@ -19,7 +19,7 @@ func (t *Tx) clientOf(s *Step) engine.Client {
 	if s.Each != nil {
 		return engine.Client{NoTouch: client.NoTouch}
 	}
-	// A command queued in a transaction.
+	// direct means that the step is itself a command that the client queued in a transaction.
 	direct := t.Cmd.Flags&command.Internal != 0 && s.Cmd.Flags&command.Internal == 0
 	if t.Cmd.ACL&command.CatScripting != 0 {
 		client.Tracks = t.isTrackingStep(s)

@@ -87,8 +87,8 @@ type Call struct {
 	Watches []Watch
 	// Batch, if not nil, holds the calls that this call executes.
 	Batch *Batch
-	// NodeScope, if not nil, restricts commands that apply per node in cluster mode to the shards whose primary this
-	// node is in that topology.
+	// NodeScope, if not nil, is the topology of a cluster-mode call. Commands that apply per node in cluster mode then
+	// cover only the shards for which this node is the primary in that topology.
 	NodeScope *topology.Topology
 	// OnSelect is called with the new database at the end of an EXEC in which a SELECT changed it.
 	OnSelect func(db int)
@@ -103,7 +103,7 @@ type Call struct {
 	// Resumed means that the call is running again after it was blocked. It then skips keys whose type is not the one
 	// that it waits for.
 	Resumed bool
-	// Allowance is engine.Probation if the call was in flight at a node that failed.
+	// Allowance selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
 	Allowance engine.LimitClass
 }
 

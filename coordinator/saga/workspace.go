@@ -51,8 +51,8 @@ type keyNames struct {
 }
 
 const (
-	// maxDeclaredKeys is the most declared keys that are loaded up front, and maxWorkspaceKeys is the most keys in a
-	// workspace. MaxWorkspaceValue is the approximate size limit of each value, in bytes.
+	// maxDeclaredKeys limits how many declared keys are loaded up front, and maxWorkspaceKeys limits the number of keys
+	// in a workspace. MaxWorkspaceValue is the approximate size limit of each value, in bytes.
 	maxDeclaredKeys   = 16
 	maxWorkspaceKeys  = 1024
 	MaxWorkspaceValue = 16 << 10
@@ -63,8 +63,8 @@ const (
 	// because all of them are sent in one request.
 	maxWorkspaceSteps = 1024
 	MaxWorkspaceBytes = 64 << 10
-	// maxIdleWorkspaces is how many idle workspaces a node keeps, and maxIdleWorkspaceBytes is the most memory that
-	// each may hold.
+	// maxIdleWorkspaces is how many idle workspaces a node keeps, and maxIdleWorkspaceBytes limits the memory that each
+	// may hold.
 	maxIdleWorkspaces     = 8
 	maxIdleWorkspaceBytes = 4 << 20
 )
@@ -160,7 +160,7 @@ func (d *workspace) step(t *Tx, s *Step, w *reply.Writer) {
 }
 
 // isSingleKey reports whether a step uses exactly one key, in the script's database. Such a step affects a workspace
-// only if that holds the key.
+// only if the workspace holds that key.
 func (s *Step) isSingleKey(t *Tx) bool {
 	return s.Key > 0 && s.Each == nil && s.Wait == nil && t.DB == t.Call.DB
 }
@@ -177,7 +177,7 @@ func (d *workspace) canRun(t *Tx, steps []Step) bool {
 	return !slices.ContainsFunc(steps, func(s Step) bool { return !s.fitsWorkspace(t) || !d.holds(s.Args[s.Key]) })
 }
 
-// hasRoomFor reports whether the steps can be added to the pending writes without exceeding the limits.
+// canAdd reports whether the steps can be added to the pending writes without exceeding the limits.
 func (p *pendingWrites) hasRoomFor(steps []Step) bool {
 	size := p.size
 	for i := range steps {

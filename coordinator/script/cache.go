@@ -42,7 +42,7 @@ type entry struct {
 
 func (s *entry) size() int { return len(s.body) + entryOverhead }
 
-// compiledCode returns nil if s is nil or has not been compiled.
+// compiledCode returns the entry's code, or nil if e is nil or has not been compiled.
 func (s *entry) compiledCode() *compiled {
 	if s == nil {
 		return nil
@@ -231,7 +231,8 @@ func (c *Cache) add(s *entry, code *compiled, loaded bool) error {
 	if present != nil {
 		s = present
 	} else {
-		s = &entry{sha: s.sha, body: s.body, flags: s.flags} // The caller's entry may have been removed.
+		// Copy the entry, because the caller's may have been removed from the cache and carry stale state.
+		s = &entry{sha: s.sha, body: s.body, flags: s.flags}
 	}
 	switch {
 	case loaded && !s.loaded:

@@ -63,7 +63,7 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 	}
 }
 
-// overdue is a Caller whose time on the event loop has always run out.
+// overdueCaller is a Caller that always reports that its time on the event loop has run out.
 type overdue struct{ noop }
 
 func (overdue) Overdue() bool { return true }

@@ -12,7 +12,7 @@ import (
 
 const (
 	maxBreakpoints = 64
-	// listAround is the default number of context lines for the list command.
+	// defaultListContext is the default number of context lines for the list command.
 	listAround = 5
 	// evalName is the chunk name of code that the eval command runs.
 	evalName = "ldb_eval"

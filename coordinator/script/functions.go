@@ -12,7 +12,7 @@ import (
 // Functions is a set of libraries. It is immutable, and its zero value is empty. Its methods return errors of type
 // reply.Error.
 type Functions struct {
-	// Version is the number of changes that led to the Engine's current set. It is 0 in any other set.
+	// Version increases with each change. It is 0 until the set is installed with SetFunctions.
 	Version   uint64
 	Libraries []*Library           // sorted by name
 	byName    map[string]*Function // keyed by lowercase name
@@ -113,7 +113,7 @@ func (s *Functions) Library(name string) *Library {
 	return s.Libraries[i]
 }
 
-// Codes returns the code of each library.
+// Sources returns the source code of each library.
 func (s *Functions) Codes() (codes []string) {
 	for _, l := range s.Libraries {
 		codes = append(codes, l.Code)
@@ -129,7 +129,7 @@ func (s *Functions) Bytes() (n int) {
 	return n
 }
 
-// With returns the union of two sets. If replace is set, libraries in more replace those with the same names.
+// With returns the union of two sets. If replace is set, libraries in other replace those with the same names.
 func (s *Functions) With(more *Functions, replace bool) (*Functions, error) {
 	kept := slices.DeleteFunc(slices.Clone(s.Libraries), func(l *Library) bool {
 		return replace && more.Library(l.Name) != nil

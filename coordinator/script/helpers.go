@@ -207,7 +207,7 @@ var arithmetic = map[string]func(a, b float64) float64{
 	"pow": luaPow,
 }
 
-// operator implements an arithmetic operator for operands of any type. event is its key in arithmetic.
+// operator implements an arithmetic operator for operands of any type. event is its key in the arithmetic map.
 func (m *vm) operator(event string) lua.LGFunction {
 	op, metaName := arithmetic[event], "__"+event
 	return func(L *lua.LState) int {

@@ -46,7 +46,7 @@ func (m *vm) coCreate(L *lua.LState) int {
 	return 1
 }
 
-// resume resumes th with args. If the coroutine raises an error, failed is the error value.
+// resume resumes th with args. If the coroutine raises an error, errValue holds it.
 func (m *vm) resume(L, th *lua.LState, args []lua.LValue) (results []lua.LValue, failed lua.LValue) {
 	co := m.threads[th]
 	if co == nil || co.status != "suspended" {

@@ -305,7 +305,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	w.out = append(w.out, ']')
 }
 
-// limit terminates the run if the output exceeds the string limit.
+// checkLimit terminates the run if the output exceeds the string limit.
 func (w *jsonWriter) limit() {
 	if len(w.out) > w.m.engine.opts.StringLimit {
 		w.m.reserve(w.L, len(w.out))

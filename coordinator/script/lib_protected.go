@@ -6,8 +6,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// protected calls the function that lies below nargs arguments on the stack. It returns the number of results, or the
-// error value.
+// protectedCall calls the function that lies below nargs arguments on the stack. It returns the number of results, or
+// the error value.
 func (m *vm) protected(L *lua.LState, nargs int) (n int, failed lua.LValue) {
 	m.enterNative(L)
 	native := m.nativeCalls

@@ -89,7 +89,8 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := compileLibrary(code, anyChunk) // As anyChunk, the code cannot reach what only functions may use.
+	// Compiled as anyChunk, the top-level code cannot reach the globals that only functions may use.
+	c, err := compileLibrary(code, anyChunk)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ const (
 	bytesPerStep = 256
 	// countEvery is how many bytes may be allocated before live memory is measured again.
 	countEvery = 64 << 20
-	// bigString is the length from which a string is counted only once, however many references to it there are.
+	// bigString is the minimum length of a string that is counted only once, however many references to it exist.
 	bigString = 64
 	// Approximate sizes, in bytes, of the Go values that represent Lua values.
 	sizeTable    = 128

@@ -376,7 +376,7 @@ func (s *matcher) captured(l, from, to int) lua.LValue {
 	}
 }
 
-// captures returns all captures. If there are none and whole is set, it returns the whole match.
+// captures returns all captures. If there are none and orFullMatch is set, it returns the whole match.
 func (s *matcher) captures(from, to int, whole bool) []lua.LValue {
 	n := s.level
 	if n == 0 && whole {

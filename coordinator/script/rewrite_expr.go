@@ -231,7 +231,7 @@ func (w *rewriter) assignMany(s *ast.AssignStmt) ast.Stmt {
 	return block(s, stmts...)
 }
 
-// block returns a do ... end block that replaces the statement at.
+// block returns a do ... end block that replaces the original statement.
 func block(at ast.Stmt, stmts ...ast.Stmt) ast.Stmt {
 	b := &ast.DoBlockStmt{Stmts: stmts}
 	b.SetLine(at.Line())

@@ -6,7 +6,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// operatorEvents maps the arithmetic operators to the keys of arithmetic.
+// operatorEvents maps each arithmetic operator to its key in the arithmetic map.
 var operatorEvents = map[string]string{"+": "add", "-": "sub", "*": "mul", "/": "div", "%": "mod", "^": "pow"}
 
 // literalValue returns the value of a numeric literal that has passed the syntax check or that fold has written.

@@ -180,8 +180,8 @@ const maxRetainedBytes = 64 << 10
 
 // finish releases everything that belonged to the run.
 func (m *vm) finish() {
-	// An unfinished coroutine may have left the interpreter in an inconsistent state. So may a run that was terminated,
-	// unless its Caller did that.
+	// The interpreter may be inconsistent after an unfinished coroutine, or after a run that was terminated by anything
+	// other than an Abort.
 	if len(m.threads) > 0 || m.stopReason != nil && !isAbort(m.stopReason) {
 		m.tainted = true
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// fake is a Caller that implements a few commands.
+// fakeCaller is a Caller that implements a few commands.
 type fake struct {
 	calls []string
 	abort error
-	tame  bool // Ignore the commands that make the Caller misbehave.
+	tame  bool // Treat every command except SET as ECHO, so that a script cannot make the Caller misbehave.
 }
 
 func (f *fake) Call(args [][]byte, w *reply.Writer, _ bool) {

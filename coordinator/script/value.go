@@ -16,7 +16,7 @@ func appendNumber(dst []byte, f float64) []byte {
 	return appendG(dst, f, 14, false)
 }
 
-// appendG formats f like C's "%.<prec>g". If keep is set, it retains trailing zeros, like "%#g".
+// appendG formats f like C's "%.<prec>g". If keepZeros is set, it retains trailing zeros, like "%#g".
 func appendG(dst []byte, f float64, prec int, keep bool) []byte {
 	if out, ok := appendSpecial(dst, f); ok {
 		return out

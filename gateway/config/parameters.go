@@ -99,7 +99,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "auth-max-failures", kind: integer{max: 1000}, defaultValue: "30"},
 	// Seconds within which a client must authenticate; 0 means no limit.
 	{name: "auth-timeout", kind: anyInt, defaultValue: "30"},
-	// Gets a POST with JSON when something needs a person, see gateway/admin/console.
+	// URL that receives alerts as JSON POST requests; see gateway/admin/console.
 	{name: "alert-webhook", kind: plainText{}},
 	// Space-separated name:unix-time pairs of alerts that are silenced until that time.
 	{name: "alert-silence", kind: plainText{}},

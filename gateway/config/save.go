@@ -26,8 +26,8 @@ func (s *Persistence) RejectsWrites() bool { return s.StopWrites && len(s.Points
 // LogSettings holds the settings for the on-disk log of a node that was started with --dir.
 type LogSettings struct {
 	Sync string // appendfsync
-	// Checkpoints replace the log once it is at least MinBytes long and GrowthPercent larger than the previous
-	// checkpoints. If GrowthPercent is 0, checkpoints are written only on request.
+	// The log is compacted into checkpoints once it is at least MinBytes long and GrowthPercent larger than the
+	// previous checkpoints. If GrowthPercent is 0, checkpoints are written only on request.
 	GrowthPercent, MinBytes int64
 }
 

@@ -33,8 +33,8 @@ type Node interface {
 	ClientCapacity(n int64) int64
 }
 
-// New returns a Store with the default settings, overridden by start, which may name any parameter. It applies the
-// settings to m, or returns a *StartError if a value is invalid.
+// New returns a Store with the default settings, overridden by initial, which may name any parameter. It applies the
+// settings to node, or returns a *StartError if a value is invalid.
 func New(start map[string]string, m Node) (*Store, error) {
 	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: m}
 	for i := range parameters {
@@ -181,8 +181,8 @@ func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err
 }
 
 // Adopt implements session.Config. Cluster-wide values take precedence over the node's startup values. Adopt does not
-// check values for conflicts, because the node that set them has done so, and because all nodes must end up with the
-// same result of concurrent changes.
+// check for conflicts between values: the node that set them has already checked, and all nodes must reach the same
+// result after concurrent changes.
 func (s *Store) Adopt(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

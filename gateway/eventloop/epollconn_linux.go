@@ -224,8 +224,8 @@ func (c *epollConn) receive(buf []byte) (n int, ok bool) {
 		c.flush()
 		return 0, false
 	}
-	// A short read means that the socket is drained, and new data will raise a new event. EOF will not if it was
-	// reported together with this data, so keep reading after a hangup.
+	// A short read means that the socket is drained, and new data will raise a new event. An EOF that was reported
+	// together with this data raises no further event, so keep reading after a hangup.
 	c.readable = n == len(buf) || c.hangup
 	return n, true
 }

@@ -88,9 +88,9 @@ type Options struct {
 	Supervised bool
 	// Log, if not nil, is the log whose commit position gates output; see OutputGate.
 	Log *changelog.Log
-	// Outer is a driver that runs this driver's iterations while they are short and it is not stalled itself. It is
-	// only used if both drivers have exactly one loop. NonBlocking reports whether sessions currently return without
-	// blocking, and must be safe for concurrent use.
+	// Outer is a driver whose loop runs this driver's iterations, provided that they are short and that Outer's loop is
+	// not stalled. It is only used if both drivers have exactly one loop. NonBlocking reports whether sessions
+	// currently return without blocking, and must be safe for concurrent use.
 	Outer       Driver
 	NonBlocking func() bool
 }

@@ -9,14 +9,14 @@ import (
 )
 
 // The output gate holds a connection's output until the node's log is committed up to the position that the output
-// depends on, which is recorded in W.After. Code that writes to W does not need to know about the gate. On a node
-// without a log, the gate costs one comparison per flush.
+// depends on. W records that position, so code that writes to W does not need to know about the gate. On a node without
+// a log, the gate costs one comparison per flush.
 
-// maxHeld limits both the bytes of output held by the gate and the bytes of uncommitted log records. While either is
-// exceeded, connections that have held output are not read.
+// maxHeld limits both the bytes of output held by the gate and the bytes of uncommitted log records. While either limit
+// is exceeded, the node stops reading from connections that have held output.
 const maxHeld = 64 << 20
 
-// backpressureLimits are the thresholds at which a connection with held output is no longer read.
+// backpressureLimits are the thresholds at which the node stops reading from a connection with held output.
 var backpressureLimits = changelog.Limits{Output: SoftOutputLimit, TotalOutput: maxHeld, Uncommitted: maxHeld}
 
 // OutputGate is the output gate state that all connections of a driver share.
@@ -42,11 +42,11 @@ type connOutput struct {
 	Framed bool
 }
 
-// dependsOnLog reports whether any output is held or may have to be.
+// dependsOnLog reports whether any output is held, or may need to wait for a commit.
 func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.After != 0 }
 
 // applyGate moves output that must wait out of W, and moves held output that is now committed back in. It first offers
-// new records to the log's readers, so that nothing has to wait if they commit synchronously. It returns the commit
+// new records to the log's readers, so that no output has to wait if they commit during the call. It returns the commit
 // position.
 func (o *connOutput) applyGate() (committed uint64) {
 	if o.flushesPerIteration {
@@ -81,7 +81,7 @@ func (o *connOutput) recycleHeld() {
 	o.held = nil
 }
 
-// holdFrom holds the output in W from the given offset onward until W.After is committed.
+// holdFrom holds the output in W from the given offset onward until the log is committed up to W.WaitForPosition.
 func (o *connOutput) holdFrom(from int) {
 	if o.held == nil {
 		o.held = heldPool.Get().(*changelog.OutputQueue)
@@ -119,7 +119,7 @@ func (o *connOutput) SkipCommitWait() {
 	}
 }
 
-// overLimit reports whether so much is waiting for a commit that the connection must not be read.
+// overLimit reports whether so much data is waiting for a commit that the node must stop reading from the connection.
 func (o *connOutput) overLimit() bool {
 	return o.held != nil && backpressureLimits.Exceeded(o.held, o.gate.held.Load(), o.gate.Log)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// floodedNode is a node whose log never commits, with clients that send for as long as they are read.
+// floodedNode is a node whose log never commits, with clients that keep sending for as long as the node reads from
+// them.
 type floodedNode struct {
 	log *changelog.Log
 	// writes turns all input into log records, with one byte of output each. Otherwise input is echoed.

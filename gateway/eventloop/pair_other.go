@@ -4,7 +4,7 @@ package eventloop
 
 import "net"
 
-// SocketPair returns the two ends of an in-memory pipe. This platform has no socketpair, but its driver can adopt any
+// Pair returns the two ends of an in-memory pipe. This platform has no socketpair, but its driver can adopt any
 // net.Conn.
 func Pair() (a, b net.Conn, err error) {
 	a, b = net.Pipe()

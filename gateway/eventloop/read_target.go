@@ -44,8 +44,8 @@ type connInput struct {
 // goroutine.
 func (in *connInput) TargetFilled() int64 { return in.targetFilled.Load() }
 
-// ReadInto directs the connection's next input into l. Session.Data is called again when l is full, even if there is no
-// further input. The session must have consumed all of its input.
+// ReadInto directs the connection's next input into target. Session.Data is called again when target is full, even if
+// there is no further input. The session must have consumed all of its input.
 func (c *Conn) ReadInto(l *ReadTarget) {
 	c.target, c.shortRead, l.published = l, true, &c.targetFilled
 	c.targetFilled.Store(int64(l.Filled))

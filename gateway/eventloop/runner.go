@@ -18,8 +18,8 @@ type Runner interface {
 	CloseHeldConns()
 }
 
-// Disposable is a Session that the node can do without. If its Data method or a function passed to its Conn.Post
-// panics, then calling Abandon and closing the loop's connections leaves all other state consistent.
+// Disposable is a Session that can safely be discarded after a panic. If its Data method or a function passed to its
+// Conn.Post panics, then calling Abandon and closing the loop's connections leaves all other state consistent.
 type Disposable interface {
 	Session
 	// Abandon releases whatever the interrupted call may still hold. It is called on the loop, before Closed unless the

@@ -67,7 +67,8 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		e := c.session()
 		h.await("output to back up", func() bool { return e.c.Unsent() > 0 })
-		time.Sleep(50 * time.Millisecond) // wait for something that must not happen; a longer wait is only stricter
+		// Wait for something that must not happen; a longer wait would only make the test stricter.
+		time.Sleep(50 * time.Millisecond)
 		if done := h.doneCount(); done > n/4 {
 			t.Errorf("%d of %d replies were produced for a client that does not read", done, n)
 		}

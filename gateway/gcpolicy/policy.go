@@ -8,11 +8,11 @@ const (
 	// garbagePercent is the additional garbage allowed, as a percentage of the live heap. A lower value saves little
 	// memory, and the CPU cost is proportional to 1/garbagePercent.
 	garbagePercent = 25
-	// maxPercent caps the percentage that garbageBytes can lead to. It is Go's default.
+	// maxPercent caps the GC percentage that is computed from garbageBytes and garbagePercent. It is Go's default.
 	maxPercent = 100
-	// smallHeap is the size that a small heap may reach before it is collected, within the limit of
-	// maxSmallHeapPercent. Scripts produce garbage quickly, and collecting every few megabytes would cost a tenth of
-	// their run time.
+	// smallHeap is the size to which a small heap may grow before it is collected, provided that the GC percentage
+	// stays within maxSmallHeapPercent. Scripts produce garbage quickly, and collecting every few megabytes would cost
+	// a tenth of their run time.
 	smallHeap           = 24 << 20
 	maxSmallHeapPercent = 400
 	// percentStep is the smallest change of the GC percentage that is worth stopping the world for.

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Options holds the components that a Member draws on.
+// Options holds the dependencies of a Member.
 type Options struct {
 	Peers       *peer.Network
 	Replication *replication.Manager

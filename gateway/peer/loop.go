@@ -66,7 +66,7 @@ func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
 	return nil
 }
 
-// Forward sends a request to the node that owns its shard. conn is the client connection that is waiting for the reply.
+// Forward sends a request to the primary of its shard. conn is the client connection that is waiting for the reply.
 // Forward returns false, and sends nothing, if the peer is not connected or is too slow.
 func (l *Loop) Forward(
 	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,

@@ -26,7 +26,7 @@ type Sagas interface {
 	// HandleRequest executes a saga request without retaining it. It returns nil if there is no response, or if the
 	// response will be sent later.
 	HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
-	// HandleResponse delivers a saga response. It is called on the event loop that received it, and the response is
+	// HandleResponseOn delivers a saga response. It is called on the event loop that received it, and the response is
 	// only valid during the call.
 	HandleResponseOn(loop any, a *engine.SagaResponse)
 }

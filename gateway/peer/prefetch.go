@@ -10,7 +10,7 @@ import (
 // little of their cost.
 type prefetchBatch struct {
 	list    [shard.MaxPrefetch]parsedRequest
-	at, n   int // list[at:n] has yet to run
+	at, n   int // list[next:n] has yet to run
 	used    int // number of entries in list that must be cleared
 	keys    shard.Prefetcher
 	current *parsedRequest // the entry that nextFrame returned last, or nil if that frame is not in list

@@ -71,7 +71,7 @@ func newTopology(n int) *topology.Topology {
 	return d
 }
 
-// changed returns a copy of d with a new epoch, modified by change.
+// changed returns a copy of topo with a new epoch, modified by change.
 func changed(d *topology.Topology, change func(d *topology.Topology)) *topology.Topology {
 	next := *d
 	next.Epoch++
@@ -227,7 +227,7 @@ func (n *node) openClient() {
 	<-opened
 }
 
-// applyTopology applies d with self as the local member, and waits for the shards to do so.
+// applyTopology applies topo with self as the local member, and waits for the shards to do so.
 func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
 	mine := *d
@@ -421,7 +421,7 @@ func dialUnauthenticated(t testing.TB, n *node) *rawConn {
 	return &rawConn{t, c}
 }
 
-// helloFrom returns the hello that one member of d sends to another.
+// helloFrom returns the hello that one member of topo sends to another.
 func helloFrom(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}

@@ -16,8 +16,9 @@ import (
 type Topic byte
 
 // Listener handles the messages and queries of a topic. It runs on an event loop and must not block. content is only
-// valid during the call. answer is nil for a one-way message. For a query it must be called exactly once, from any
-// goroutine and at any time. Returning an error marks the content as malformed and closes the connection.
+// valid during the call. The response callback is nil for a one-way message. For a query it must be called exactly
+// once, from any goroutine and at any time. Returning an error marks the content as malformed and closes the
+// connection.
 type Listener func(from topology.MemberNumber, content []byte, response func([]byte)) error
 
 // Listen sets the listener for a topic. It must be called before any connections are opened, and panics if the topic
@@ -147,7 +148,7 @@ func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond f
 	return f(from, content[1:], respond)
 }
 
-// refusalLog counts refused connections and frames, and logs them at most once a second.
+// rejectionLogger counts refused connections and frames, and logs them at most once a second.
 type refusalLog struct {
 	logger *slog.Logger
 	count  atomic.Uint64

@@ -12,8 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// hubPair is two hubs between which a test delivers interest updates by hand. from is the sender and to is the
-// receiver.
+// hubPair is two hubs between which a test delivers interest updates by hand.
 type hubPair struct {
 	t        *testing.T
 	from, to *Hub

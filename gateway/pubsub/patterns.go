@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxSearchPatterns and maxSearchPatternBytes are the per-connection quota for patterns for which glob.Searches is
-	// true.
+	// maxSearchPatterns and maxSearchPatternBytes limit, per connection, the patterns that are expensive to match
+	// because they have text between two '*' (see glob.Searches).
 	maxSearchPatterns     = 1024
 	maxSearchPatternBytes = 64 << 10
 	// baseSteps and stepsPerByte make up the budget for matching one message, measured in glob.Pattern steps. The

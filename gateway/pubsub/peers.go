@@ -200,8 +200,8 @@ func (h *Hub) syncPeer(p *peerNode) {
 	})
 }
 
-// nextUpdate builds the next update for a peer. Once the peer has applied it, the peer knows every hub version up to
-// through.
+// nextUpdate builds the next update for a peer. Once the peer has applied it, the peer knows all subscription changes
+// up to the returned hub version.
 func (h *Hub) nextUpdate(p *peerNode) (l interestUpdate, through uint64) {
 	t := &p.outbound
 	if t.needsFull {

@@ -64,7 +64,7 @@ func publish(k kind) session.LocalHandler {
 			n, steps := h.publish(k, name, message, s, h.senderOf(s))
 			if steps < yieldSteps {
 				r.Out.Int(int64(n))
-			} else { // A postponed reply lets the loop serve other clients and the watchdog first.
+			} else { // Postpone the reply so that the event loop serves other clients and the watchdog first.
 				s.Postpone()(func(out *reply.Writer) { out.Int(int64(n)) })
 			}
 			return

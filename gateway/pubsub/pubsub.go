@@ -163,7 +163,7 @@ func numpat(s *session.Session, r *session.LocalCall) {
 	r.Out.Int(int64(hubOf(s).patternCount(s.Port.NodeScoped(r.Cmd))))
 }
 
-// refuseIfPartial writes an error and returns true if this node's view of the cluster's subscriptions may be out of
+// rejectIfViewStale writes an error and returns true if this node's view of the cluster's subscriptions may be out of
 // date. That is the case while a peer is suspected or has been unreachable for confirmTimeout, because the peer then
 // confirms subscriptions without waiting for this node.
 func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {

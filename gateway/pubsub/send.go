@@ -70,9 +70,9 @@ func (h *Hub) send(
 // messageHeaderBytes is an upper bound on the size of a peer message, excluding the channel name and payload.
 const messageHeaderBytes = 16
 
-// deliverLocal delivers a message to the subscribers on this node, and may retain it. foreign is true for a keyspace
-// event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe to each
-// node separately. The caller must hold h.mu.
+// deliverLocal delivers a message to the subscribers on this node, and may retain it. remoteEvent is true for a
+// keyspace event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe
+// to each node separately. The caller must hold h.mu.
 func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, foreign bool) (receivers, steps int) {
 	d := delivery{
 		self: self, foreign: foreign, limit: &h.server.Limits.Load().Output[session.ClassPubSub], budget: h.maxFanOut(),

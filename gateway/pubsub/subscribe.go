@@ -105,8 +105,8 @@ func subscriptionCount(s *session.Session, k kind) int64 {
 	return int64(s.SubKinds[channelKind] + s.SubKinds[patternKind])
 }
 
-// finishReplies exempts the replies written from offset start from CLIENT REPLY suppression, and holds them until all
-// peers know of the change. In a transaction it only starts propagating the change.
+// finishReplies holds the replies written from offset start until all peers know of the subscription change. These
+// replies are sent even if CLIENT REPLY is OFF. In a transaction, finishReplies only starts propagating the change.
 func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall, sub *subscriber, start int) {
 	if r.Tx == nil {
 		s.Replies.ProtectOutput()

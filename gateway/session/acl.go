@@ -180,7 +180,7 @@ func denialContext(inTransaction bool) string {
 	return "toplevel"
 }
 
-// deniedInScript implements saga.Env.Denied.
+// deniedInScript implements saga.Env.OnDenied.
 func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
 	client.(*Session).logDenial(d, "lua", user.Name)
 }

@@ -11,19 +11,20 @@ import (
 
 // This file implements the gateway's side of pipeline flow control. Package peer describes the protocol.
 
-// setFlowControl fills in the allowance and burst of a request from its pending reply.
+// setFlowControl fills in a request's flow control fields (see package peer): the reply limits granted to it and, if
+// other replies are pending, the pipeline burst that it belongs to.
 func (f *inflight) setFlowControl(r *wire.Request, a *pendingReply) {
 	if r.Limits = a.allowance; f.s.Replies.len() > 1 {
 		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
 	}
 }
 
-// Deferred implements peer.Asker.
+// Deferred implements peer.ReplyHandler.
 func (f *inflight) Deferred(ticket uint64, request []byte) {
 	f.s.poster.runGuarded(func() { f.deferRequest(ticket, request, wire.ParseRequest) })
 }
 
-// Deferred implements peer.Asker.
+// Deferred implements peer.ReplyHandler.
 func (d *delegatedCall) Deferred(ticket uint64, request []byte) {
 	d.s.w.coordinating-- // incremented again when the call is resent
 	d.s.poster.runGuarded(func() { (*inflight)(d).deferRequest(ticket, request, wire.ParseCall) })

@@ -60,9 +60,9 @@ func rerunBlocked(waits []*blockedCommand) {
 	})
 }
 
-// TopologyChanged updates the server after the topology has changed from before to d, and requeues the affected blocked
-// clients. Call it once d has been published. It is cheap unless clients are blocked and a shard has moved or a node
-// has gone down.
+// TopologyChanged updates the server after the topology has changed from before to topo, and requeues the affected
+// blocked clients. Call it once topo has been published. It is cheap unless clients are blocked and a shard has moved
+// or a node has gone down.
 func (srv *Server) TopologyChanged(before, d *topology.Topology) {
 	srv.admission.minInSync.Store(int32(d.FaultTolerance()))
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, d) {

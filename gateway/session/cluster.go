@@ -15,7 +15,7 @@ import (
 
 // Cluster provides the cluster operations that commands need in addition to the topology. Methods that take a context
 // wait for the catalog. They are called off the event loops, possibly concurrently, and their error messages are shown
-// to users. Server.Cluster is nil on an isolated node.
+// to users. Server.Cluster is nil on a node started with --isolated.
 type Cluster interface {
 	Recoverer
 	// Rebalance starts the moves that spread the shards evenly, and returns the number of moves.
@@ -93,8 +93,8 @@ type ScriptStore interface {
 
 // FunctionStore is implemented by a Cluster that stores function libraries.
 type FunctionStore interface {
-	// SwapFunctions replaces the cluster's libraries with next, provided that they are still at the version given as
-	// the second argument. It returns false if another change committed first. Each node installs the new libraries
+	// SwapFunctions replaces the cluster's libraries with next, provided that they are still at the version of the
+	// second argument. It returns false if another change committed first. Each node installs the new libraries
 	// (Env.Scripts.SetFunctions) shortly afterwards, and always before its lease is renewed.
 	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }
@@ -121,7 +121,8 @@ type ClusterStatus struct {
 	Moves   []MoveStatus   `json:"moves"`
 	Planned []PlannedMove  `json:"planned"` // moves that a rebalance would add to Moves
 	Links   []PeerLink     `json:"links"`   // the responding node's peer connections
-	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node is isolated.
+	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node was started with
+	// --isolated.
 	JoinCommand string `json:"join_command"`
 	// Losses lists the data losses that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
@@ -186,7 +187,7 @@ type NodeStatus struct {
 	Since           int64                 `json:"since"`
 	Host            string                `json:"host"`
 	ClientPort      int                   `json:"client_port"`
-	ClusterModePort int                   `json:"cluster_mode_port"` // of the Redis Cluster; 0: it has none
+	ClusterModePort int                   `json:"cluster_mode_port"` // 0 if the node has no cluster-mode port
 	ConsolePort     int                   `json:"console_port"`      // 0 if the node has no console
 	GossipPort      int                   `json:"gossip_port"`
 	ActorPort       int                   `json:"actor_port"`

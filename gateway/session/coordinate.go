@@ -16,9 +16,9 @@ const (
 	// maxCoordinated is the number of calls that an event loop coordinates before sessions that already have commands
 	// in flight must wait. The limit keeps the state of all calls within the CPU cache.
 	maxCoordinated = 128
-	// maxCoordinatedPlans is the corresponding limit for calls that have a plan. It can be higher because most such
-	// calls wait in batches and only a few are active. Whole pipelines are therefore admitted, and each is answered
-	// with a single write.
+	// maxCoordinatedPlans is the corresponding limit for calls that have a plan (see saga.Env.HasPlan). It can be
+	// higher because most such calls wait in batches and only a few are active at once. The higher limit admits whole
+	// pipelines, so the replies to each pipeline are sent in a single write.
 	maxCoordinatedPlans = 1024
 )
 

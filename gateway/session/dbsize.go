@@ -11,10 +11,11 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// dbSizer serves DBSIZE for all clients of an event loop when the shards are spread over several nodes. It polls the
-// tallies of all nodes in rounds. If no tally has changed between two consecutive rounds, then all of them held those
-// values at some point after the command arrived. The earlier round may have been run for earlier clients. If the
-// tallies keep changing, a saga counts the keys instead.
+// dbSizer serves DBSIZE for all clients of an event loop when the shards are spread over several nodes. In each round
+// it polls every node for its tally of keys. If two consecutive rounds return the same tallies, then all nodes held
+// those values simultaneously at some point after the command arrived, so their sum is a consistent result. The first
+// of the two rounds may have been run for earlier clients. If the tallies keep changing, a saga counts the keys
+// instead.
 type dbSizer struct {
 	w         *worker
 	queued    []dbSizeRequest // requests waiting for a new round to start
@@ -129,7 +130,7 @@ func (z *dbSizer) reply() {
 	}
 }
 
-// Replied implements peer.Asker.
+// Replied implements peer.ReplyHandler.
 func (z *dbSizer) Replied(i uint64, content []byte) {
 	if v, epoch, ok := peer.ParseKeyCounts(content); ok {
 		z.tallies[i].epoch, z.tallies[i].view = epoch, v
@@ -137,13 +138,13 @@ func (z *dbSizer) Replied(i uint64, content []byte) {
 	z.onResponse()
 }
 
-// Refused implements peer.Asker.
+// Refused implements peer.ReplyHandler.
 func (z *dbSizer) Refused(uint64, []byte) { z.onResponse() }
 
-// Deferred implements peer.Asker.
+// Deferred implements peer.ReplyHandler.
 func (z *dbSizer) Deferred(uint64, []byte) { z.onResponse() }
 
-// Unknown implements peer.Asker.
+// Unknown implements peer.ReplyHandler.
 func (z *dbSizer) Unknown(uint64, []byte) { z.onResponse() }
 
 // isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together

@@ -45,9 +45,9 @@ func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.E
 	return true
 }
 
-// Submitter returns a function that runs a call by messages on the client's behalf, with the permissions that the
-// client has now. The function may be called from any goroutine while the client is paused. It calls done once, when
-// the reply is in call.Out.
+// Submitter returns a function that runs a call as a message-driven saga on the client's behalf, with the permissions
+// that the client has now. The function may be called from any goroutine while the client is paused. It calls done
+// once, when the reply is in call.Out.
 func (s *Session) Submitter() func(call *saga.Call, done func()) {
 	var template saga.Call
 	s.router.prepareCall(&template, nil)

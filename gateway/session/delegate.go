@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// delegate sends a whole call to the remote node that holds all of its keys, or the keys that it starts with. It
+// delegate sends a whole call to the remote node that holds all of its keys or, for SCAN, the keys at its cursor. It
 // reports whether the call was sent. See peer.Loop.Call.
 func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	if call.Cmd.Flags&command.Internal != 0 || f.topo.MixedVersions {
@@ -87,7 +87,7 @@ func (w *worker) keysOf(info *command.Info, args [][]byte) []command.KeyPos {
 // delegatedCall receives the outcome of a call that was delegated to another node.
 type delegatedCall inflight
 
-// Replied implements peer.Asker.
+// Replied implements peer.ReplyHandler.
 func (d *delegatedCall) Replied(ticket uint64, out []byte) {
 	d.s.poster.runGuarded(func() {
 		d.s.w.coordinating--
@@ -114,7 +114,7 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 	})
 }
 
-// Unknown implements peer.Asker.
+// Unknown implements peer.ReplyHandler.
 func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
 	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() && a.startProbation() {
 		d.Refused(ticket, request)

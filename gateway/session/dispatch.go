@@ -117,9 +117,9 @@ func (r *router) unlockShard() {
 	}
 }
 
-// runCall runs a multi-shard command, inline if all of its shards are free and by messages otherwise. It fills in the
-// session's fields of the call. If then is not nil, it receives the reply instead of the client, on the session's event
-// loop, and the client stays paused until then.
+// runCall runs a multi-shard command. It runs inline if all of its shards are idle, and as a message-driven saga
+// otherwise. runCall fills in the session's fields of the call. If onReply is not nil, it receives the reply instead of
+// the client, on the session's event loop, and the client stays paused until then.
 func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	s, out := r.s, r.s.Replies.out()
 	if then != nil {
@@ -177,8 +177,8 @@ func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	}
 }
 
-// onCallReply handles the reply of a call that ran by messages. The reply is empty if the client has blocked, in which
-// case the event that ends the wait sends the reply.
+// onCallReply handles the reply of a call that ran as a message-driven saga. The reply is empty if the client has
+// blocked, in which case the event that ends the wait sends the reply.
 func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	switch s := r.s; {
 	case s.blocked != nil || len(out.Buf) == 0:
@@ -195,7 +195,7 @@ func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	}
 }
 
-// finish passes a reply to then. If then is nil, the reply is already in the client's output.
+// finish passes a reply to onReply. If onReply is nil, the reply is already in the client's output.
 func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
 	if then == nil {
 		return

@@ -3,10 +3,10 @@ package session
 import "time"
 
 const (
-	// dismissIdleTime is how long DrainClients waits before it closes idle connections. Clients in a transaction get
+	// drainIdleTime is how long DrainClients waits before it closes idle connections. Clients in a transaction get
 	// twice as long.
 	dismissIdleTime = 100 * time.Millisecond
-	// dismissTimeout is how long DrainClients waits for clients that have a reply pending.
+	// drainTimeout is how long DrainClients waits for clients that have a reply pending.
 	dismissTimeout = 2 * time.Second
 )
 
@@ -37,8 +37,8 @@ func (srv *Server) DrainClients() {
 	}
 }
 
-// closeIfIdle closes a client's connection unless a command may have taken effect whose reply the client has not
-// received.
+// closeIfIdle closes a client's connection, unless the client is still waiting for the reply to a command that may have
+// taken effect.
 func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
 	case b != nil && b.block.Waiter.Claim():

@@ -112,12 +112,12 @@ func (f *inflight) markReturned(a *pendingReply) {
 	}
 }
 
-// Replied implements peer.Asker.
+// Replied implements peer.ReplyHandler.
 func (f *inflight) Replied(ticket uint64, out []byte) {
 	f.s.poster.runGuarded(func() { f.complete(ticket, out) })
 }
 
-// Refused implements peer.Asker.
+// Refused implements peer.ReplyHandler.
 func (f *inflight) Refused(ticket uint64, request []byte) {
 	f.s.poster.runGuarded(func() {
 		var r wire.Request
@@ -276,8 +276,8 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	return "", true
 }
 
-// isDown reports whether a member of d is down or suspected. It also returns true for a node that has left the cluster,
-// whose shards have moved.
+// isDown reports whether a member of topo is down or suspected. It also returns true for a node that has left the
+// cluster, whose shards have moved.
 func (srv *Server) isDown(d *topology.Topology, number topology.MemberNumber) bool {
 	m := d.Member(number)
 	return m == nil || m.State == topology.Down || srv.PeerNet.Suspected(number)

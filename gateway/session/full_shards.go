@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A shard that has reached data.Capacity rejects single-key writes on its own. The steps of a transaction cannot fail
-// in that way, so the gateway must reject the whole transaction before it starts. Every node therefore tracks which
-// shards in the cluster are full. This information can be one tick old, which the reserve above data.Capacity allows
-// for.
+// A shard that has reached data.Capacity rejects single-key writes on its own. It cannot reject a step in the middle of
+// a transaction, so the gateway must reject the whole transaction before it starts. Every node therefore tracks which
+// shards in the cluster are full. This information can be one tick old. The headroom above data.Capacity absorbs the
+// writes that are admitted in that time.
 
 // fullShards holds the latest report of full shards from each node, including this one.
 type fullShards struct {

@@ -48,8 +48,8 @@ func (h *handoffs) end(n uint64) {
 	}
 }
 
-// after calls f once the handoffs that have already started have ended, along with any that started in the meantime. It
-// does not wait for later ones, because there may never be a time without handoffs.
+// after calls f after two rounds of handoffs have ended: first those that have already started, and then those that
+// started during the first round. It does not wait for later ones, because there may never be a time without handoffs.
 func (h *handoffs) after(f func()) {
 	h.mu.Lock()
 	h.waiting = append(h.waiting, handoffWaiter{upTo: h.started.Load(), followUp: true, f: f})

@@ -128,7 +128,7 @@ func (tc *testCluster) settle(i, index int) {
 
 var testSlots = topology.EvenSlots(testShards)
 
-// keyAt returns a key that belongs to the given shard. Different values of which yield different keys.
+// keyAt returns a key that belongs to the given shard. Each variant yields a different key.
 func keyAt(index, which int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("key%d.%d", which, i)

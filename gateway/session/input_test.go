@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// sized returns an n-byte string whose contents depend on seed.
+// This helper returns an n-byte string whose contents depend on seed.
 func dbSizeRequest(seed, n int) string {
 	piece := fmt.Sprintf("%d,", seed)
 	return strings.Repeat(piece, n/len(piece)+1)[:n]

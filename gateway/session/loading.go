@@ -30,7 +30,8 @@ func (srv *Server) SetLoading(reason string) {
 func (srv *Server) SetRecoverer(c Recoverer) { srv.loading.cluster.Store(&c) }
 
 // Recoverer returns the interface through which an operator can inspect and recover the cluster, whether the node is
-// serving or still waiting for other nodes. It returns nil if the node is isolated or does not know its cluster yet.
+// serving or still waiting for other nodes. It returns nil if the node was started with --isolated or does not know its
+// cluster yet.
 func (srv *Server) Recoverer() Recoverer {
 	if srv.Loading() == "" {
 		if srv.Cluster == nil {

@@ -74,8 +74,8 @@ const (
 )
 
 // setMemoryUsage records that the session now uses n bytes, and reports whether its usage has grown. n is
-// sessionRemoved if the session has ended. It excludes a large argument that is still arriving, which Stats.Arriving
-// counts. setMemoryUsage may be called from any goroutine.
+// sessionRemoved if the session has ended. It excludes a large argument that is still arriving, which
+// Stats.PartialArgBytes counts. setMemoryUsage may be called from any goroutine.
 func (s *Session) setMemoryUsage(n int64) (grown bool) {
 	if n != sessionRemoved {
 		n = max(n, 0) &^ (bufferGranularity - 1)

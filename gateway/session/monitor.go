@@ -23,7 +23,8 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	// An in-flight EXEC has already reported its queued commands.
+	// If EXEC has paused the connection, it reports its queued commands only when it completes, so EXEC itself must be
+	// reported after that. A pipelined EXEC has already reported them.
 	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 {
 		s.router.pendingMonitor = shown
 		return

@@ -100,7 +100,7 @@ func exec(s *Session, r *LocalCall) {
 		return
 	}
 	reason := s.checkQueueRestrictions(q)
-	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw its error.
+	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw the WATCH error.
 		reason = "WATCH failed: " + t.watchError
 	}
 	if t.queue = nil; reason != "" {

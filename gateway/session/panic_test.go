@@ -22,12 +22,12 @@ const (
 	undone   = "-" + string(saga.ErrRolledBack)
 )
 
-// tripwire makes a shard panic when one of its keys expires.
+// panicOnExpiry makes a shard panic when one of its keys expires.
 type tripwire struct{}
 
 func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
 
-// trip arranges for the next access to a key on node i to panic.
+// armPanic arranges for the next access to a key on node i to panic.
 func (tc *testCluster) trip(i int, key string) {
 	tc.t.Helper()
 	index := tc.nodes[i].Node.Env.ShardOf([]byte(key))

@@ -13,7 +13,7 @@ import (
 // the first one, so that the memory of all their keys can be prefetched at once.
 type lookahead struct {
 	list     [shard.MaxPrefetch - 1]parsedCommand
-	at, n    int // list[at:n] has yet to run
+	at, n    int // list[next:n] has yet to run
 	args     [][]byte
 	peakArgs int // highest length of args since releaseArgs
 	keys     shard.Prefetcher

@@ -196,7 +196,8 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 			s.tx.unwatch()
 			err = errExecAbort(err)
 		}
-		// Redis allows WATCH while loading, so a client would not expect this rejection to leave its EXEC unguarded.
+		// Redis allows WATCH while loading, so a client may ignore this error. Make its EXEC fail rather than run
+		// without the watch.
 		if info.Spec == &watchSpec && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
 			s.tx.watchError = err
 		}

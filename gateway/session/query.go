@@ -100,7 +100,7 @@ func (srv *Server) Peers() (peers []topology.MemberNumber) {
 	return peers
 }
 
-// unknownElsewhere reports whether cmd must run on all nodes but is not supported by one of them.
+// unsupportedByPeer reports whether cmd must run on all nodes but is not supported by one of them.
 func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 	d := srv.Env.Topology.Load()
 	return d.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
@@ -140,8 +140,8 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 	return w.Buf, nil
 }
 
-// Query asks the given nodes for their part of a command. It calls then exactly once, on any goroutine, as soon as all
-// nodes have responded, enough returns true for a response, or queryTimeout has elapsed. enough may be nil.
+// Query asks the given nodes for their part of a command. It calls done exactly once, on any goroutine, as soon as all
+// nodes have responded, isSufficient returns true for a response, or queryTimeout has elapsed. isSufficient may be nil.
 func (srv *Server) Query(
 	to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies),
 ) {
@@ -239,7 +239,7 @@ func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 }
 
 // QueryPeers asks all other nodes for their part of the command, unless the command is scoped to this node. The client
-// is paused until they have responded. The then callback writes the reply. Inside a transaction or script, no node is
+// is paused until they have responded, and respond then writes the reply. Inside a transaction or script, no node is
 // queried.
 func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies)) {
 	var peers []topology.MemberNumber
@@ -286,8 +286,8 @@ func (r *LocalCall) QueryUntil(
 	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
 }
 
-// Async pauses the client and calls start, which must arrange for done to be called exactly once, on any goroutine. The
-// then callback receives the result, together with a call that owns its memory, and writes the reply. It runs on the
+// Async pauses the client and calls start, which must arrange for done to be called exactly once, on any goroutine.
+// respond then receives the result, together with a call that owns its memory, and writes the reply. It runs on the
 // session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts must not use
 // Async; see transaction.postpone.
 func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *LocalCall, v any)) {
@@ -311,8 +311,8 @@ func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *L
 // waitPollInterval is how often WaitUntil checks its condition.
 const waitPollInterval = 20 * time.Millisecond
 
-// WaitUntil blocks the client until ready returns true or the timeout expires, and then calls then to write the reply.
-// A timeout of 0 means no limit. Calls inside transactions and scripts do not wait.
+// WaitUntil blocks the client until ready returns true or the timeout expires, and then calls respond to write the
+// reply. A timeout of 0 means no limit. Calls inside transactions and scripts do not wait.
 func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Duration, then func(r *LocalCall)) {
 	if ready() || r.Tx != nil {
 		then(r)

@@ -50,7 +50,8 @@ func (r *router) replaceWithError(out *reply.Writer, start int, reason reply.Err
 	out.Error(reason)
 }
 
-// Abandon implements eventloop.Disposable. It releases what Data releases when it returns normally.
+// Abandon implements eventloop.Disposable. It releases the shard lock and the prefetched commands, which Data would
+// have released had it returned normally.
 func (s *Session) Abandon() {
 	s.router.unlockShard()
 	s.w.lookahead.reset()

@@ -73,8 +73,8 @@ type DownstreamStatus struct {
 // SyncCounts counts the full and partial synchronizations of downstream servers.
 type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
 
-// Add counts one synchronization. asked is true if the server requested a partial resynchronization, and resumed is
-// true if it got one.
+// Add counts one synchronization. resumeRequested is true if the server requested a partial resynchronization, and
+// resumed is true if it got one.
 func (c *SyncCounts) Add(resumed, asked bool) {
 	if resumed {
 		c.Resumed++
@@ -219,8 +219,8 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 	}
 }
 
-// RunProgram runs a saga program by messages and returns its error reply, if any. It blocks, so it must not be called
-// on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
+// RunProgram runs a program as a message-driven saga and returns its error reply, if any. It blocks, so it must not be
+// called on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
 func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 	call := &saga.Call{
 		Cmd: srv.Env.Find(name), Args: append([][]byte{nil}, args...), Now: time.Now().UnixMilli(),

@@ -12,7 +12,7 @@ import (
 // the node's console.
 func (s *Session) rejectHTTP(in []byte) {
 	w := &s.Conn.W
-	// Only the request line has been answered.
+	// Check that the only output so far is the error reply to the HTTP request line.
 	firstLine := bytes.HasPrefix(w.Buf, []byte("-")) && bytes.Count(w.Buf, []byte("\n")) == 1
 	if !firstLine || !bytes.HasPrefix(in, []byte("GET /")) || !bytes.Contains(in, []byte("\r\nAccept: text/html")) {
 		// This may be a cross-protocol attack, in which a web page makes a browser send commands to this port.

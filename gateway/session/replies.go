@@ -15,7 +15,7 @@ type Replies struct {
 	conn *eventloop.Conn
 	w    *worker
 
-	start     int   // offset in commands.W of the reply that CLIENT REPLY may suppress
+	start     int   // offset in conn.W of the reply that CLIENT REPLY may suppress
 	muted     bool  // CLIENT REPLY suppresses the reply of the running command
 	paused    bool  // the connection is paused until no reply is pending
 	emitting  bool  // a call to inflight.Emit is pending

@@ -38,7 +38,7 @@ func scriptBodyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 // command is waiting for them and will be dispatched again. queue holds the queued commands if the command is EXEC.
 func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
 	s := r.s
-	// With commands in flight, canPipeline has just found the script.
+	// If commands are in flight, canPipeline has already verified that this node has the script.
 	if r.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 {
 		return false
 	}

@@ -55,7 +55,7 @@ type Command struct {
 	// none. A transaction does that work on its own goroutine before it calls Run, which finds the result in
 	// saga.Tx.Prepared.
 	Prepare func(srv *Server, args [][]byte) (work func() any)
-	// Async is true if the command replies asynchronously even on an isolated node, so a transaction must always
+	// Async is true if the command replies asynchronously even on a node without peers, so a transaction must always
 	// postpone it.
 	Async bool
 	// ClusterWide reports whether the command involves all nodes when it is given these arguments. If ClusterWide is
@@ -74,8 +74,8 @@ type Sagas interface {
 	NewBatcher() *coordinator.Batcher
 	// Handoff prepares a blocked call to continue as its waiter's saga. done is called as in Submit.
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
-	// Await registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter removes a
-	// waiter from the queues of its keys.
+	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter
+	// removes a waiter from the queues of its keys.
 	RegisterWaiter(w *engine.Waiter)
 	RemoveWaiter(w *engine.Waiter, db int, keys [][]byte)
 	// Unwatch removes watches from their shards.
@@ -172,7 +172,7 @@ type Server struct {
 	ACL         AccessControl
 	Hub         Hub
 	Config      Config
-	Cluster     Cluster // nil on an isolated node
+	Cluster     Cluster // nil on a node started with --isolated
 	Shutdown    Shutdown
 	Saver       Saver
 	Downstreams Downstreams
@@ -366,9 +366,9 @@ func (w *worker) startBatches() {
 	}
 }
 
-// clock returns the current time in Unix milliseconds. It reads the clock and checks the node's lease once per input,
-// after that input has been read from its socket. Once per iteration would not be enough, because an event loop can
-// stall for seconds between two clients, and its shards may fail over in the meantime.
+// clock returns the current time in Unix milliseconds. It reads the clock and checks the node's lease once for each
+// client's input, after that input has been read from the socket. Once per iteration would not be enough, because an
+// event loop can stall for seconds between two clients, and its shards may fail over in the meantime.
 func (w *worker) clock() int64 {
 	if !w.clockRead {
 		now := time.Now()

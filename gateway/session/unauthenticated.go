@@ -11,7 +11,7 @@ const (
 )
 
 // unauthenticatedBefore reports whether the node requires authentication and the client has been unauthenticated since
-// before at, in Unix milliseconds.
+// before cutoff, in Unix milliseconds.
 func (i *ClientInfo) unauthenticatedBefore(l *Limits, at int64) bool {
 	return !i.Authed && i.authStart < at && !l.Users.NoAuthRequired()
 }

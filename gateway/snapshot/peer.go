@@ -70,7 +70,8 @@ func (x *Service) handleRequest(req request, name string) []byte {
 	return s.handleRequest(req)
 }
 
-// Sources is a handle to the nodes' parts in one snapshot, and in the change feeds that may follow it.
+// Sources is a handle to the source on each node that takes part in one snapshot, and in the change feeds that may
+// follow it.
 type Sources struct {
 	x     *Service
 	name  string

@@ -133,8 +133,8 @@ func (sv *Saver) sequence(snap *Snapshot) int64 {
 	return max(snap.Time.UnixMilli(), sv.settings.Load().Last.Sequence+1)
 }
 
-// write saves a snapshot, and returns the number of keys written. A snapshot that does not cover the whole cluster
-// supersedes no other one, so it never replaces a file with data.
+// write saves a snapshot, and returns the number of keys written. A snapshot that does not cover the whole cluster does
+// not supersede any other snapshot, so it never replaces a file that contains data.
 func (sv *Saver) write(
 	ctx context.Context, snap *Snapshot, sequence int64, complete bool, progress func(keys int),
 ) (keys int, err error) {

@@ -19,8 +19,8 @@ import (
 // therefore records the lineage of its data in the catalog, and every node compares its own files with that. A file
 // that the data does not descend from is reported and never overwritten.
 
-// lineageSetting returns the name and value of the setting that starts a new run from the data that this node loaded.
-// losses is the result of sumOfLosses at that time.
+// lineageSetting returns the name and value of the setting that starts a new run (see dump.Origin) from the data that
+// this node loaded. losses is the result of sumOfLosses at that time.
 func (sv *Saver) lineageSetting(losses int64) []string {
 	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", sv.runID, losses, sv.ancestors)}
 }

@@ -106,7 +106,7 @@ func (sv *Saver) saveAfterFlush() {
 	begun := sv.flushSaves.Load()
 	sv.flushMu.Lock()
 	defer sv.flushMu.Unlock()
-	// Otherwise another save started and finished while this call waited.
+	// Skip the save if another one started and finished while this call waited for the lock.
 	if sv.flushSaves.CompareAndSwap(begun, begun+1) {
 		sv.stopSaving()
 		_ = sv.SaveAndWait(sv.ctx)

@@ -31,7 +31,7 @@ var (
 		maxSources)
 )
 
-// source is a node's part in a snapshot, and in the stream that follows it.
+// source supplies one node's data for a snapshot, and for the change stream that follows it.
 type source struct {
 	x      *Service
 	reader func() *feed.Reader // the first call starts reading; nil if no stream follows

@@ -120,7 +120,7 @@ func (s *CommandMetrics) List() (list []CommandStats) {
 	return list
 }
 
-// LatencyCounts returns the number of calls in each latency class of Histogram.
+// LatencyCounts returns the number of calls in each bucket of a Histogram.
 func (s *CommandMetrics) LatencyCounts() (n [NumBuckets]uint64) {
 	for id := range s.byID {
 		if h := s.byID[id].histogram.Load(); h != nil {

@@ -17,7 +17,7 @@ type Counters struct {
 	OutputDisconnects        atomic.Uint64
 	QueryDisconnects         atomic.Uint64
 	EvictedClients           atomic.Uint64
-	// Arriving is the number of bytes received so far for large arguments of incomplete commands.
+	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
 	Arriving atomic.Int64
 }
 

@@ -40,7 +40,7 @@ func bucketEstimate(bucket int) time.Duration {
 	return LatencyBucketBound(bucket) - LatencyBucketBound(bucket)/16
 }
 
-// Classes returns the counts regrouped into the latency classes of Histogram.
+// Classes returns the counts regrouped into the coarser buckets of a Histogram.
 func (h *LatencyHistogram) Classes() (t Histogram) {
 	for bucket, n := range h {
 		t[BucketOf(bucketEstimate(bucket))] += uint32(n)

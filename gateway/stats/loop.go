@@ -11,7 +11,7 @@ import (
 // timed, and its duration is used for the rest, because reading the clock twice per command would reduce pipelined
 // throughput by about 10%.
 type Loop struct {
-	// Inline, NetIn and NetOut are added to the Counters of the same names by Flush.
+	// InlineCommands, NetIn and NetOut are added to the Counters of the same names by Flush.
 	Inline, NetIn, NetOut uint64
 	commands, errors      uint64
 

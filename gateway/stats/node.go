@@ -35,7 +35,8 @@ type Vitals struct {
 	Panics          uint64  `json:"panics"`        // recovered panics
 	LargestKey      KeySize `json:"largest_key"`   // from a survey in the last few minutes
 	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
-	// Seconds per second spent in commands on keys; the total for Node.HotKeys.
+	// KeyTime is the time spent in commands on keys, in seconds per second. It is the total to which Node.HotKeys is
+	// relative.
 	KeyTime float64 `json:"key_time"`
 
 	Memory MemoryVitals `json:"memory"`
@@ -65,8 +66,8 @@ type MemoryVitals struct {
 // Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
 	CertExpiry int64 `json:"cert_expiry"` // Unix milliseconds; 0 if there is no node-to-node certificate
-	// Unreachable maps the number of each node that is not down but cannot be reached to the milliseconds for which
-	// that has been so.
+	// Unreachable maps the number of each node that is unreachable, but not down, to how long it has been unreachable
+	// in milliseconds.
 	Unreachable map[int]int64 `json:"unreachable,omitempty"`
 }
 

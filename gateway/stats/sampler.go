@@ -63,7 +63,7 @@ func (s *Sampler) Sample(now, usedMemory int64, clients int) {
 // counterSnapshot holds the values of the counters whose rates History records, at a time in Unix milliseconds.
 type counterSnapshot struct {
 	at     int64
-	counts [NumMetrics]float64 // set only for the measures that are cumulative counters
+	counts [NumMetrics]float64 // set only for the metrics that are cumulative counters
 	took   [NumBuckets]uint64
 }
 

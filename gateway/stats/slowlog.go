@@ -165,7 +165,7 @@ func AppendLoggedQueue(to argbuf.Packed, queue []saga.Queued) argbuf.Packed {
 	all := append(few[:0], []byte("EXEC"))
 	for i := range queue[:min(len(queue), maxLoggedArgs)] {
 		c := &queue[i]
-		// Uses the spare capacity of to as scratch space.
+		// This uses the spare capacity of dst as scratch space.
 		all = append(all, joinArgs(AppendLoggedArgs(to[len(to):], c.Cmd, c.Args)))
 	}
 	for range len(queue) - maxLoggedArgs {

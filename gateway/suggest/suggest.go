@@ -115,8 +115,8 @@ func (t Target) Complete(text string) string {
 	})
 }
 
-// Strip removes the connection options that Complete has added. A client applies it to the messages of a node,
-// because the client knows better than the node how it reaches that node.
+// Strip removes the connection options that Complete has added. A client applies it to a node's messages and then adds
+// its own options, because the node does not know which address and credentials the client uses.
 func Strip(text string) string {
 	return rewrite(text, func(subcommand string) string { return "troupe " + addressOption.Split(subcommand, 2)[0] })
 }
@@ -146,8 +146,8 @@ type completedError struct {
 func (e *completedError) Error() string { return e.text }
 func (e *completedError) Unwrap() error { return e.cause }
 
-// Join returns the command line that starts a node and adds it to a cluster, through the member that gossips at
-// host and gossipPort. The options are those that the new node needs to be admitted.
+// Join returns the command line that starts a node and joins it to a cluster through the member at host and gossipPort.
+// options holds any other flags that the new node needs to be admitted.
 func Join(cluster, host string, gossipPort int, options []string) string {
 	seed := net.JoinHostPort(host, strconv.Itoa(gossipPort))
 	return appendQuoted("troupe", append([]string{"--cluster", cluster, "--join", seed}, options...))

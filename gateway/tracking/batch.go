@@ -10,15 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// A batch is delivered after batchTimeout at the latest. A saga gets no batch if that would put more than
-// maxBatchedKeys keys in batches.
+// batchTimeout is the longest time for which a batch is held before it is delivered. maxBatchedKeys limits the total
+// number of keys in all batches; a saga that would exceed it runs without a batch.
 const (
 	batchTimeout   = 20 * time.Millisecond
 	maxBatchedKeys = 1024
 )
 
-// batches collects the changes made by the sagas that this node coordinates. The changes arrive from several nodes,
-// whereas Redis reports the changes of one command in order, and in a single message to BCAST clients.
+// batches collects the changes made by the sagas that this node coordinates. Redis reports the changes of one command
+// in order, and sends them to BCAST clients in a single message. Here they arrive separately from several nodes, so
+// they must be collected to give the same result.
 type batches struct {
 	active atomic.Bool // the node has tracking clients
 	flush  func(changes, broadcast []engine.Invalidation)

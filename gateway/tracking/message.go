@@ -53,8 +53,7 @@ func appendString[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendChange appends a change record with the readers that are connected to the node to. n is the number of those
-// readers.
+// appendChange appends a change record that lists the readers connected to the given node. readers is their number.
 func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.MemberNumber, n int) []byte {
 	kind := recordChange
 	if broadcast {

@@ -57,7 +57,7 @@ func (t *Tracker) ApplyTopology(d *topology.Topology) {
 // Tick detects peers that have become unreachable, and resends unacknowledged state to the others.
 func (t *Tracker) Tick() {
 	for _, n := range t.peerList() {
-		// Lock order: never acquire t.mu while holding n.mu.
+		// Lock order: never acquire t.mu while holding p.mu.
 		up, version := n.reachable(t.server.PeerNet), t.prefixVersion()
 		n.mu.Lock()
 		disconnected := n.up && !up
@@ -188,8 +188,8 @@ func (n *peerState) hasPrefixes() bool {
 	return len(n.prefixes) > 0
 }
 
-// markSkipped records that clients now rely on this version of the node's prefixes, whether or not the peer has
-// acknowledged it.
+// markSkipped records that clients have stopped waiting for this version of the node's prefixes. If the peer has not
+// acknowledged that version, it may fail to report changes, so those clients must invalidate all keys once it does.
 func (n *peerState) markSkipped(version uint64) {
 	n.mu.Lock()
 	n.missedPrefixes = n.missedPrefixes || n.ackedVersion < version

@@ -116,7 +116,7 @@ func (t *Tracker) peerList() []*peerState {
 	return slices.Collect(maps.Values(t.peers))
 }
 
-// isCurrent reports whether n is still the state for its peer, and has not been removed or replaced.
+// isCurrent reports whether p is still the state for its peer, and has not been removed or replaced.
 func (t *Tracker) isCurrent(n *peerState) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -260,8 +260,8 @@ func hasPrefix(key []byte, prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
-// updateTrackAll makes the shards report every change if any node has a BCAST client, and only tracked keys otherwise.
-// It calls then once all shards have switched.
+// updateTrackAll makes the shards report every change if any node has a BCAST client, and only changes to tracked keys
+// otherwise. It calls done once all shards have switched.
 func (t *Tracker) updateTrackAll(then func()) {
 	t.mu.RLock()
 	all := len(t.broadcastClients) > 0
@@ -326,7 +326,8 @@ func (t *Tracker) awaitPeers(done func()) {
 	t.completeWaits(nil)
 }
 
-// completeWaits completes the waits whose version all peers have acknowledged, as well as expired, which may be nil.
+// completeWaits completes the waits whose version all peers have acknowledged. If expired is not nil, that wait has
+// timed out and is completed as well.
 func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version

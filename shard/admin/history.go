@@ -8,8 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// maxHistoryNodes is the number of processes that a History tracks individually. The counters of the processes that
-// reported least recently are merged into one sum. It is well above the number of nodes that a cluster can have.
+// maxHistoryNodes is the number of processes that a History tracks individually, which is well above the number of
+// nodes that a cluster can have. Beyond it, the counters of the processes that reported least recently are merged into
+// one sum.
 const maxHistoryNodes = 2048
 
 // History turns the reports of shards into totals that never decrease. Each process counts its own work, and History
@@ -26,7 +27,7 @@ type nodeHistory struct {
 	counters   keyspace.Counters
 }
 
-// Totals records the reports in f, and returns the sum over all processes that have ever reported.
+// Totals records the reports in s, and returns the sum over all processes that have ever reported.
 func (h *History) Totals(f *Stats) keyspace.Counters {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -77,7 +78,7 @@ func (f *Stats) AddReport(report engine.CounterReport) {
 		min(sum.Resets, report.Resets), sum.Open.Plus(report.Open), sum.Closed.Min(report.Closed)
 }
 
-// Clone returns a copy that shares no memory with f.
+// Clone returns a copy that shares no memory with s.
 func (f *Stats) Clone() Stats {
 	clone := *f
 	clone.reports = slices.Clone(f.reports)

@@ -31,7 +31,7 @@ func sortKeys(args [][]byte, dst []KeyPos) []KeyPos {
 		case equalFold(args[i], "get"), equalFold(args[i], "by"):
 			i++
 		case equalFold(args[i], "store") && i+1 < len(args):
-			store = i + 1 // do not skip it: Redis reads "STORE STORE x" as x
+			store = i + 1 // do not skip the destination: Redis parses "STORE STORE x" as storing to x
 		}
 	}
 	if store > 0 {

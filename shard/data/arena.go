@@ -51,7 +51,7 @@ type Arena struct {
 	// repeatedly filled and emptied, because acquiring a page and releasing it can each cost a page fault.
 	RetainPages bool
 
-	arenaCounters                   // first, next to the other fields that PrefetchMetadata fetches
+	arenaCounters                   // placed first, next to the other fields that PrefetchMetadata fetches
 	base           []unsafe.Pointer // base address of each page; nil if the page is not held
 	pages          []page
 	partial        [numClasses]int32
@@ -90,8 +90,8 @@ func NewArena() *Arena {
 	return a
 }
 
-// init makes a an empty arena. It must work in place, because the cleanup belongs to the arena's address: a copy would
-// lose its pages as soon as the original was garbage collected.
+// init resets the arena to the empty state. It must work in place, because the cleanup is tied to the arena's address:
+// a copy would lose its pages as soon as the original was garbage collected.
 func (a *Arena) init() {
 	*a = Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
 	a.maxPages = maxPages

@@ -16,9 +16,9 @@ const (
 	allFree = 1<<blockPages - 1
 	// maxIdleBlocks is the number of unused blocks (16 MiB in total) that keep their physical memory for reuse.
 	maxIdleBlocks = 8
-	// sparseBelow is the number of pages in use below which a huge page is wasteful, because it takes over four times
-	// the memory in use. Such a block switches to regular pages and discards its free pages, until denseFrom pages are
-	// in use again.
+	// sparseBelow is the number of pages in use below which a huge page is wasteful, because it occupies more than four
+	// times the memory in use. Such a block switches to regular pages and discards its free pages, until denseFrom
+	// pages are in use again.
 	sparseBelow = blockPages / 4
 	denseFrom   = blockPages / 2
 )

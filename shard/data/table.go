@@ -156,8 +156,8 @@ func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 	}
 }
 
-// mergeAt is the combined size at or below which two buddy segments are merged. It is well below maxLoad, so that the
-// result does not split again immediately.
+// mergeThreshold is the combined size at or below which two buddy segments are merged. It is well below maxLoad, so
+// that the result does not split again immediately.
 const mergeAt = 256
 
 // merge merges the segment for hash h with its buddy if both are small.

@@ -22,8 +22,9 @@ func HeapSize(n uintptr) int64 {
 	return int64(n+15) &^ 15
 }
 
-// Capacity is the total size of small records (up to 4 KiB each) that an arena accepts from clients. It is less than a
-// Ref can address, so that commands that were already admitted, or that are allowed when memory is short, can complete.
+// Capacity is the total size of small records (up to 4 KiB each) that an arena accepts from clients. It leaves headroom
+// below the Ref address limit, so that commands that were already admitted, or that are allowed when memory is short,
+// can complete.
 const Capacity = int64(maxPages) * pageBytes * 7 / 8
 
 // SetMaxPages lowers the number of pages that the arena can address, so that tests can fill it.
@@ -42,6 +43,6 @@ func (a *Arena) Utilization() float64 {
 // Full reports whether commands that add data must be refused because the arena has reached its Capacity.
 func (a *Arena) Full() bool { return len(a.pages) >= a.maxPages/2 && a.Utilization() >= 1 }
 
-// Exhausted reports whether the arena is about to run out of pages. Replicas and moves, which must accept whatever the
-// primary has accepted, give up only at this point.
+// Exhausted reports whether the arena is about to run out of pages. Replication and shard moves must accept whatever
+// the primary has accepted, so they ignore Full and fail only when Exhausted is true.
 func (a *Arena) Exhausted() bool { return a.heldPages() >= a.maxPages-a.maxPages/64 }

@@ -55,7 +55,7 @@ func (e *Engine) SagaCount() int { return e.branches.live.Len() }
 func (e *Engine) HandleTask(t *Task) {
 	b := e.branches.live.Get(t.Saga)
 	if reads := t.Kind == TaskRun && t.ReadOnly; !reads && (b == nil || !b.readOnly) {
-		e.keyCounts.markDirty() // before any effect of the task becomes visible
+		e.keyCounts.markDirty() // must happen before any effect of the task becomes visible
 	}
 	e.clock.advance(e.KS, t.Now)
 	switch {
@@ -161,8 +161,9 @@ func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 }
 
 // expireSharedKeys removes the expired keys of a read-only task before its steps run, and logs the removals as a
-// separate record. If they were changes of the saga, they would be logged only when it ends. Another saga that shares a
-// key could then report it as gone while a promoted replica still had it.
+// separate record. If the removals were part of the saga, they would be logged only when it ends. Another saga that
+// shares a key could then report the key as missing before the removal is replicated, and the key would reappear after
+// a failover.
 func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
 	expire := func(db int, name []byte) {
@@ -312,8 +313,8 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 }
 
 // endBranch commits or rolls back a branch and releases its locks. Blocked clients are served before lock waiters, just
-// as they would be after a single command. The exception is a saga that will retry, because it may stand in the way of
-// the first blocked client.
+// as they would be after a single command. If the saga will retry, the keys in b.recheck are not served, because the
+// saga may get in the way of the first blocked client.
 func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	e.branches.remove(b)
 	if kind == TaskCommit {

@@ -97,8 +97,8 @@ func TestReadsAreRepeatableForReaders(t *testing.T) {
 	p.expectIdle()
 }
 
-// The same holds for a saga that writes. One that reads a large value in slices must not lose the value halfway
-// through.
+// Reads are also repeatable for a saga that writes. For example, a saga that reads a large value in slices must not see
+// the value expire halfway through.
 func TestReadsAreRepeatableForWriters(t *testing.T) {
 	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")

@@ -31,7 +31,7 @@ type Ctx struct {
 
 // ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
 // If so, the handler must return immediately without replying or changing anything, and the command is run again off
-// the event loop. Reading an element counts as about a quarter of other work.
+// the event loop. Reads are cheaper than writes, so readsPerWrite reads count as one element of the budget.
 func (c *Ctx) ExceedsBudget(n int) bool {
 	c.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
 	return c.abandoned

@@ -36,7 +36,7 @@ type Engine struct {
 	// expired.
 	LockUpgradeWaits uint64
 
-	// What every command needs in order to run.
+	// State that every command uses.
 	assignment     assignment
 	clock          shardClock
 	cfg            *Config
@@ -50,12 +50,12 @@ type Engine struct {
 	locks    locks.Table
 	branches branchTable
 
-	// Clients with an interest in keys.
+	// Clients that watch, block on or cache keys.
 	watches  watchTable
 	blocked  blockedClients
 	tracking trackingTable
 
-	// Changes and data on their way into or out of the shard.
+	// Outgoing changes, and data transfers into or out of the shard.
 	outbox    outbox
 	transfers transfers
 
@@ -447,7 +447,7 @@ func (e *Engine) keyChanged(k *keyspace.Key) {
 	}
 }
 
-// checkInvariants panics if the summaries that the components keep do not match their contents.
+// checkInvariants panics if the cached counts of the engine's components do not match their contents.
 func (e *Engine) checkInvariants() {
 	e.branches.checkInvariants()
 	e.tracking.checkInvariants()

@@ -40,7 +40,7 @@ type export struct {
 	done  bool
 }
 
-// Progress describes how far a move has got.
+// Progress describes the progress of a move.
 type Progress struct {
 	Keys         int   // keys sent; a large key counts again each time that it is resent
 	Bytes        int64 // total size of the chunks
@@ -54,8 +54,8 @@ func (e *Engine) BeginExport(move uint64) {
 	e.transfers.export = &export{move: move, ks: e.KS, scan: NewSnapshotScan(e)}
 }
 
-// ExportChunk returns the next chunk of the move, with a body of at most max bytes, or nil if there is nothing to send
-// right now. The body may be empty if the scan found no keys in its current range. done is true once the shard is
+// ExportChunk returns the next chunk of the move, with a body of at most maxSize bytes, or nil if there is nothing to
+// send right now. The body may be empty if the scan found no keys in its current range. done is true once the shard is
 // Sealed and everything has been sent. After that, call EndExport before Unseal.
 func (e *Engine) ExportChunk(move uint64, max int) (chunk []byte, done bool) {
 	x := e.transfers.export

@@ -8,7 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// finishMove completes p's export, imports chunks and the rest into a new engine, and returns that engine.
+// finishMove completes the shard's export, imports the given chunks and all remaining ones into a new engine, and
+// returns that engine.
 func (p *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	p.t.Helper()
 	p.Engine.Seal()

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// TestLongCommandsLeaveTheLoop verifies that a command that exceeds Request.MaxElements has no effect other than
+// TestLongCommandsAreAbandoned verifies that a command that exceeds Request.MaxElements has no effect other than
 // reporting that it must wait.
 func TestLongCommandsLeaveTheLoop(t *testing.T) {
 	p := newTestShard(t)

@@ -21,12 +21,12 @@ type Events []pendingEvent
 // outbox delivers a shard's changes to their consumers: the node's log, the feed for downstream servers, and the
 // subscribers to keyspace events. It holds events back until their changes are in the log.
 type outbox struct {
-	log        *changelog.Shard // nil if the node has no log or the log is asleep
-	dormantLog *changelog.Shard // becomes log when Engine.WakeLog is called
+	log        *changelog.Shard // nil if the node has no log or the log is disabled
+	dormantLog *changelog.Shard // becomes log when Engine.EnableLog is called
 	feed       *feed.Shard      // nil if there are no downstream servers
 	recorder   Recorder         // optional
 	effects    Effects
-	events     Events // of the running command, or of changes that have not been logged yet
+	events     Events // events of the running command, or of changes that have not been logged yet
 }
 
 func newOutbox(opts *Options) outbox {
@@ -119,7 +119,7 @@ func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 	}
 }
 
-// WakeLog makes the shard start appending to the node's log, which was asleep when the shard was created. The log
+// EnableLog makes the shard start appending to the node's log, which was disabled when the shard was created. The log
 // contains neither the existing data nor the earlier changes of running sagas.
 func (e *Engine) WakeLog() {
 	if o := &e.outbox; o.dormantLog != nil {
@@ -128,7 +128,7 @@ func (e *Engine) WakeLog() {
 	}
 }
 
-// Changelog returns the shard's part of the node's log, or nil if there is no log or it is asleep.
+// Changelog returns the shard's part of the node's log, or nil if there is no log or it is disabled.
 func (e *Engine) Changelog() *changelog.Shard { return e.outbox.log }
 
 // DrainEvents moves the unpublished events to the end of list and returns the result. The caller passes it to

@@ -116,9 +116,9 @@ type SagaStep struct {
 	Expect   Expectation
 }
 
-// Expectation is what a coordinator has assumed about a step whose reply it did not wait for. The shard checks it,
-// because prepared participants may commit without their coordinator. If it is wrong, the task fails, and so the
-// participant does not prepare.
+// Expectation is the outcome that a coordinator assumed for a step without waiting for its reply. The shard must check
+// the assumption, because prepared participants may commit without their coordinator. If the assumption is wrong, the
+// task fails, and so the participant does not prepare.
 type Expectation uint8
 
 // The expectations.
@@ -177,7 +177,7 @@ type SagaResponse struct {
 	Position uint64
 }
 
-// Clone returns a copy that shares no memory with a.
+// Clone returns a copy that shares no memory with r.
 func (a *SagaResponse) Clone() *SagaResponse {
 	clone := *a
 	clone.Out, clone.Ends, clone.Key = slices.Clone(a.Out), slices.Clone(a.Ends), slices.Clone(a.Key)

@@ -46,13 +46,14 @@ func (w *SnapshotScan) End() {
 // Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
 func (w *SnapshotScan) Invalidated() bool { return w.e.assignment.closed || w.e.KS != w.ks }
 
-// CanFinish reports whether the scan can be finished now, which requires that only changes remain and that no saga is
-// in the way.
+// CanFinish reports whether the scan can be finished now. That requires that all keys have been copied, so that only
+// changes remain, and that no unfinished saga could make the snapshot inconsistent.
 func (w *SnapshotScan) CanFinish() bool {
 	if w.Remaining() > 0 || w.e.outbox.log != nil && !w.e.outbox.log.CaughtUp() {
 		return false
 	}
-	// 0: the rest of the keyspace is empty, possibly because of a saga.
+	// Generation 0 here means that the keyspace looks empty ahead of the cursor, possibly only because of a saga's
+	// uncommitted changes.
 	if generation := w.Generation(); generation == 0 || generation != w.generation {
 		w.generation, w.earlyWriters = generation, w.e.branches.appendWriters(w.earlyWriters[:0])
 	}

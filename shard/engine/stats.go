@@ -44,7 +44,7 @@ func (e *Engine) publishStats() {
 }
 
 // PublishKeyCount updates Stats.Keys without waiting for the next Tick. It is called when a shard opens, so that the
-// number of lost keys is known if the node fails before then.
+// number of lost keys is known even if the node fails before that Tick.
 func (e *Engine) PublishKeyCount() {
 	keys := 0
 	for db := range keyspace.Databases {

@@ -26,7 +26,8 @@ type shardClock struct {
 // advance updates the shard's time from the node's clock.
 func (c *shardClock) advance(ks *keyspace.Keyspace, now int64) {
 	if c.offset > clockResetThreshold/2 && now > c.lastTick+maxTickInterval {
-		return // now predates the clock being set back, or the clock was set again; the next Tick decides
+		// Either now was read before the clock was set back, or the clock was adjusted again; wait for the next Tick.
+		return
 	}
 	ks.Advance(now + c.offset)
 }

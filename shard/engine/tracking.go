@@ -94,7 +94,7 @@ func (c *trackingTable) add(key string, client uint64) {
 	c.node.Readers.Add(1)
 }
 
-// updateObserver makes c observe ks, and no other keyspace, for as long as any client needs invalidations.
+// updateObserver makes t observe ks, and no other keyspace, for as long as any client needs invalidations.
 func (c *trackingTable) updateObserver(ks *keyspace.Keyspace) {
 	wanted := c.node != nil && (len(c.readers) > 0 || c.node.Broadcast.Load())
 	if c.ks != nil && (!wanted || c.ks != ks) {
@@ -147,7 +147,7 @@ func (c *trackingTable) evictOldest() {
 	}
 }
 
-// compact removes duplicates and keys without readers from c.order.
+// compact removes duplicates and keys without readers from t.order.
 func (c *trackingTable) compact() {
 	seen := make(map[string]struct{}, len(c.readers))
 	c.order = slices.DeleteFunc(c.order, func(key string) bool {
@@ -201,7 +201,7 @@ func (c *trackingTable) invalidate(key []byte) {
 	}
 	if n := len(c.pending); n > 0 && readers == nil && c.pending[n-1].Writer == c.writer &&
 		string(c.pending[n-1].Key) == string(key) {
-		return // a command reports each changed element separately
+		return // skip the duplicate: a command reports each changed element separately
 	}
 	c.pending = append(c.pending, Invalidation{Key: slices.Clone(key), Readers: readers, Writer: c.writer})
 }

@@ -12,7 +12,7 @@ import (
 type transfers struct {
 	export  *export              // nil unless the shard is moving away
 	imports *importState         // nil unless the shard is arriving
-	origin  dataOrigin           // of the data that the shard holds now
+	origin  dataOrigin           // where the shard's current data came from
 	scans   []*SnapshotScan      // scans in progress, including that of the export
 	retired []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
 }
@@ -23,7 +23,7 @@ type dataOrigin struct {
 	move uint64
 }
 
-// discard takes over a keyspace that is no longer needed, for collectRetired to free.
+// discard queues a keyspace that is no longer needed, for collectRetired to free.
 func (t *transfers) discard(ks *keyspace.Keyspace) {
 	ks.Events = nil
 	for db := range keyspace.Databases {

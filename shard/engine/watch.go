@@ -27,8 +27,8 @@ func (t *watchTable) add(ks *keyspace.Keyspace, k *keyspace.Key) (version uint64
 		if t.entries == nil {
 			t.entries = map[keyID]*watchEntry{}
 		}
-		// An earlier watcher, possibly from when the shard was on another node, may have missed changes, so the key
-		// counts as changed for it.
+		// A client that started watching before this entry existed, possibly while the shard was on another node, may
+		// have missed changes. Starting at the current version makes the key count as changed for that client.
 		entry = &watchEntry{changed: t.version}
 		t.entries[id] = entry
 	}

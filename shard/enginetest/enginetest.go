@@ -37,7 +37,7 @@ type Harness struct {
 }
 
 // New returns a Harness with an empty shard, the given commands and Redis's default configuration. All keyspace events
-// except "new" and "keymiss" are enabled. The functions in change may adjust the engine's options.
+// except "new" and "keymiss" are enabled. The configure functions may adjust the engine's options.
 func New(t testing.TB, commands []engine.Command, change ...func(*engine.Options)) *Harness {
 	t.Helper()
 	table, err := command.NewTable(Specs(commands))

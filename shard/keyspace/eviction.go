@@ -66,7 +66,7 @@ func (d *db) evictable(p Policy) int {
 const maxSampled = 64
 
 // Sample calls f for about n keys, chosen roughly uniformly from the keys in all databases that p may evict. Keys with
-// higher scores should be evicted first. next supplies random numbers.
+// higher scores should be evicted first. random supplies random numbers.
 func (ks *Keyspace) Sample(p Policy, n int, next func() uint64, f func(db int, r data.Ref, score uint64)) {
 	all := ks.Evictable(p)
 	if all == 0 {

@@ -9,9 +9,8 @@ import (
 // millisecond.
 const extractChunkBytes = 128 << 10
 
-// Extract returns operations that copy one part of the large value of the key from to the key to. Pass a nil cursor for
-// the first part, and then the returned next, which is nil after the last part. The value must not change between
-// calls.
+// Extract returns operations that copy one part of src's large value to dst. Pass a nil cursor for the first part, and
+// then the returned next, which is nil after the last part. The value must not change between calls.
 func (ks *Keyspace) Extract(from *Key, cursor []byte, to *Key) (ops, next []byte) {
 	in := newValueCursor(ks, from.clone(), ks.lookup(from))
 	if in.destKey = to; len(cursor) > 0 {

@@ -230,7 +230,8 @@ func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 	})
 }
 
-// shortString is the length up to which a string, such as a counter, is saved whole, which avoids allocating a closure.
+// shortString is the length up to which the journal saves a whole string, such as a counter, instead of only the
+// changed range. This avoids allocating a closure.
 const shortString = 64
 
 // journalBytes saves the length of the string in record r, and its bytes starting at offset from, before they are

@@ -315,7 +315,7 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	ks.Arena.Free(r)
 }
 
-// updateRef updates the tables after the key's record has moved from r to to.
+// updateRef updates the tables after the key's record has moved from r to newRef.
 func (ks *Keyspace) updateRef(k *Key, r, to data.Ref, wasVolatile bool) {
 	if r == to {
 		return
@@ -389,7 +389,7 @@ func (ks *Keyspace) Swap(a, b int) {
 }
 
 // Random returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys that
-// it encounters. next supplies random numbers.
+// it encounters. random supplies random numbers.
 func (ks *Keyspace) Random(db int, next func() uint64) data.Ref {
 	d := &ks.dbs[db]
 	for d.keys > 0 {

@@ -22,7 +22,7 @@ func newKeyspace(t testing.TB) *keyspace.Keyspace {
 	return ks
 }
 
-// box is a fake Object with a given number of elements.
+// fakeObject is an Object with a given number of elements.
 type box struct {
 	keyspace.Link
 	name     string

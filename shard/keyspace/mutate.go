@@ -43,7 +43,7 @@ func (ks *Keyspace) notifyNew(k *Key) {
 }
 
 // AdoptString is like PutString, but takes ownership of the extent that holds val instead of copying it. It does
-// nothing and returns false if val has not been offered in an extent; see data.Offered.
+// nothing and returns false if val is not in an extent that is available for adoption; see data.Offered.
 func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bool {
 	if !data.Offered(val) {
 		return false
@@ -115,8 +115,8 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 	ks.drop(k, r)
 }
 
-// Move moves the value and expiry of the key from, whose record is r, to the key to. That key must not exist, and may
-// be in another database or slot of this shard. Objects are not copied.
+// Move moves src's value and expiry to dst. r is src's record. dst must not exist, and may be in another database or
+// slot of this shard. Objects are not copied.
 func (ks *Keyspace) Move(from *Key, r data.Ref, to *Key) {
 	if ks.journal != nil {
 		was, is := from.clone(), to.clone()
@@ -183,7 +183,7 @@ func (k *Key) clone() (c Key) {
 // maxReusedNameBytes is the largest name buffer that is kept for reuse.
 const maxReusedNameBytes = 1 << 10
 
-// set makes k a copy of another key, reusing k's name buffer.
+// copyFrom makes k a copy of src, reusing k's name buffer.
 func (k *Key) set(to *Key) {
 	if cap(k.Name) > maxReusedNameBytes {
 		k.Name = nil

@@ -16,8 +16,8 @@ import (
 type Observer interface {
 	// Key reports that the key is about to be created, replaced or removed.
 	Key(k *Key)
-	// Packed reports that the key's small collection, whose current bytes are before, is about to be changed or
-	// converted to a large one.
+	// Packed reports that the key's small collection is about to be changed or converted to a large one. before holds
+	// its current bytes.
 	Packed(k *Key, before []byte)
 	// Expiry reports that the key's expiry is about to change.
 	Expiry(k *Key)

@@ -12,15 +12,15 @@ import (
 // byte strings are prefixed with their length. The codes must never change, because the two ends of a move may run
 // different versions.
 const (
-	// opDatabases has one byte per database: the number of the database that moves there, or emptyDB. Databases that
-	// are not listed are flushed.
+	// opDatabases is followed by one byte per database: the number of the database that moves there, or emptyDB.
+	// Databases that are not listed are flushed.
 	opDatabases = 1
-	// opDelete has a key.
+	// opDelete is followed by a key.
 	opDelete = 3
-	// opPut has a key, kind and form, expiry, access clock and content.
+	// opPut is followed by a key, kind and form, expiry, access clock and content.
 	opPut = 4
-	// opOpen has a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and the fill if
-	// the value is a list. Subsequent operations from opBytes to opReplace, and opCount, apply to this key.
+	// opOpen is followed by a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and
+	// the fill if the value is a list. Subsequent operations from opBytes to opReplace, and opCount, apply to this key.
 	opOpen    = 5
 	opBytes   = 6  // string: offset, bytes
 	opElement = 8  // table: name, value
@@ -32,8 +32,8 @@ const (
 	opRename  = 14 // source key, destination key (which must not exist)
 	opExpire  = 15 // key, expiry
 	opCount   = 16 // expected number of elements in the table
-	// opPatch modifies an existing small collection. It has a key, kind and form, expiry, access clock, and the output
-	// of appendPatch. See Recorder.PatchFrom.
+	// opPatch modifies an existing small collection. It is followed by a key, kind and form, expiry, access clock, and
+	// the output of appendPatch. See Recorder.PatchFrom.
 	opPatch = 17
 )
 
@@ -100,7 +100,7 @@ func appendText(dst, text []byte) []byte {
 	return bulk.Append(binary.AppendUvarint(dst, uint64(len(text))+1), text)
 }
 
-// opReader parses operations. After malformed input it sets bad, and all further reads return zero values.
+// opReader parses operations. After malformed input it sets failed, and all further reads return zero values.
 type opReader struct {
 	rest []byte
 	bad  bool

@@ -65,8 +65,8 @@ func (r *Recorder) writeOrderedParts(t *keyChanges, o OrderedObject) {
 	}
 }
 
-// readParts copies the next parts of a value until there are end bytes of operations, and reports whether more parts
-// remain. It always copies at least one, because the key's name alone may reach that size.
+// readParts copies the next parts of a value until the operation buffer reaches the length end, and reports whether
+// more parts remain. It always copies at least one part, because the key's name alone may fill the buffer.
 func (w *SnapshotScan) readParts(o OrderedObject, end int) (more bool) {
 	in, from := w.value, len(w.changes.ops)
 	o.Parts(in.next, func(name, val []byte) bool {

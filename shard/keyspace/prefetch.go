@@ -41,7 +41,7 @@ func (a *Prefetcher) Add(ks *Keyspace, db int, in uint16, name []byte) {
 	a.n++
 }
 
-// AddFirstOp queues the key of the first operation in ops, which m is about to apply.
+// AddFirstOp queues the key of the first operation in ops, which imp is about to apply.
 func (a *Prefetcher) AddFirstOp(m *Import, ops []byte) {
 	data.PrefetchSlice(m.puts)
 	data.PrefetchSlice(m.ks.dbs[0].occupied)

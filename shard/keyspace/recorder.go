@@ -21,7 +21,7 @@ type Recorder struct {
 	keys          map[touchedKey]int // indexes into touched; used only with more than maxUnindexedKeys keys
 	touched       []keyChanges
 	sized         int // number of elements of touched that are included in pendingBytes
-	pendingBytes  int // approximate size of the operations that they will produce
+	pendingBytes  int // approximate size of the operations that the touched keys will produce
 	stopObserving func()
 	// locked reports whether a running saga holds the key or, if k is nil, all keys. The saga's changes are written
 	// when it ends; see writeKey. The field is nil if there are no sagas.
@@ -119,7 +119,8 @@ func (r *Recorder) writePending() {
 		}
 	}
 	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
-	// Safe, because a Recorder that writes patches never has locked keys.
+	// Discarding the old values is safe, because only locked keys remain pending, and a Recorder that writes patches
+	// never has any.
 	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxSpare {
 		r.oldValues = nil
 	}

@@ -52,7 +52,7 @@ const (
 	// maxInlineCopyBytes is the size up to which a changed value is copied in one go, which takes about 100 µs. A
 	// larger value becomes pending.
 	maxInlineCopyBytes = 1 << 20
-	// maxPendingBytes is the amount of noted changes at which CommandDone encodes them as operations.
+	// maxPendingBytes is the estimated size of recorded changes at which CommandDone encodes them as operations.
 	maxPendingBytes = 256 << 10
 	// maxRetries is how many times a large value that has been replaced becomes pending again. After that it is
 	// deferred until the keyspace is frozen, because otherwise the scan might never finish.
@@ -135,11 +135,11 @@ func (w *SnapshotScan) Generation() uint64 {
 
 // Next returns the operations for all changes since the last call, followed by those for the next keys of the scan. It
 // copies about targetBytes of keys, or as many bytes as there were changes if that is more, so that the scan finishes
-// however high the write rate is. The operations are valid until the second following call.
+// however high the write rate is. The operations stay valid during the next call, but not the one after it.
 //
 // frozen means that the keyspace will not change before the scan ends, in which case Next also copies the large values
-// that have changed too often. more reports whether another call would make progress now, that is, whether the scan is
-// unfinished and not blocked by sagas.
+// that have changed too often. hasMore reports whether another call would make progress now, that is, whether the scan
+// is unfinished and not blocked by sagas.
 func (w *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, more bool) {
 	if w.locked(nil) {
 		return nil, false
@@ -163,9 +163,10 @@ func (w *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, more bool
 	return ops, more
 }
 
-// Finish copies everything that remains and reports whether the copy is now consistent. It is not while sagas hold keys
-// that the scan has not copied. The keyspace must not change during the call. write receives the operations, which are
-// valid only while it runs. Finish takes a long time if much remains; see Remaining and PendingBytes.
+// Finish copies everything that remains and reports whether the copy is now consistent. The copy is inconsistent while
+// sagas hold keys that the scan has not copied. The keyspace must not change during the call. write receives the
+// operations, which are valid only while it runs. Finish takes a long time if much remains; see Remaining and
+// PendingBytes.
 func (w *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 	for {
 		ops, more := w.Next(maxInlineCopyBytes, true)
@@ -202,8 +203,8 @@ func (w *SnapshotScan) step(end int) bool {
 	return false
 }
 
-// read advances the cursor over the next keys of a database and copies them, until there are about end bytes of
-// operations. Keys that are large or no longer fit become pending.
+// read advances the cursor over the next keys of a database and copies them, until the operation buffer reaches roughly
+// the length end. Keys that are large or no longer fit become pending.
 func (w *SnapshotScan) read(db int, d *cursor, end int) {
 	r := w.changes
 	before := len(r.ops)

@@ -27,8 +27,8 @@ func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
 	return in
 }
 
-// scanValue copies the next piece of a large value, until there are end bytes of operations. Each piece starts with the
-// key and its expiry.
+// scanValue copies the next piece of a large value, until the operation buffer reaches the length end. Each piece
+// starts with the key and its expiry.
 func (w *SnapshotScan) scanValue(end int) {
 	in, r, more := w.value, w.changes, false
 	at := w.ks.lookup(&in.key)

@@ -72,7 +72,7 @@ func (x *index) grow() {
 }
 
 // makeSpares allocates as many spare entries as there are entries in use. Each has capacity for one sharer and for a
-// name of the given length.
+// name of nameLen bytes.
 func (x *index) makeSpares(name int) {
 	entries := make([]entry, min(max(x.len, 1), maxSpare))
 	sharers, names := make([]uint64, len(entries)), make([]byte, len(entries)*name)

@@ -41,7 +41,7 @@ func expect(t *testing.T, what, got, want string) {
 	}
 }
 
-// expectNothing checks that the table is empty after all locks have been released.
+// expectEmpty checks that the table is empty after all locks have been released.
 func expectNothing(t *testing.T, l *Table) {
 	t.Helper()
 	expect(t, "at the end", granted(l), "")

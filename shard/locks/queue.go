@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// canGrant reports whether w can have the key of e, considering its holders and any earlier waiter for the lock on all
-// keys. It does not consider the key's own queue.
+// canGrant reports whether the lock of entry e can be granted to w, considering its holders and any earlier waiter for
+// the lock on all keys. It does not consider the key's own queue.
 func (t *Table) canGrant(e *entry, w *Waiter) bool {
 	switch {
 	case e != nil && (e.owner != 0 || len(e.sharers) > 0 && !w.shared):

@@ -10,7 +10,7 @@ import (
 const inlineSagas = 4
 
 // SagaMap maps nonzero saga IDs to values. The zero value is an empty map. The first few entries are stored inline, in
-// one cache line, because with Go maps the lookups of sagas that visit many shards took an eighth of a node's CPU time.
+// one cache line. With plain Go maps, the lookups for sagas that visit many shards took an eighth of a node's CPU time.
 type SagaMap[ID ~uint64, V any] struct {
 	ids      [inlineSagas]ID // 0 marks a free entry
 	values   [inlineSagas]*V

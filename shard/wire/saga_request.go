@@ -15,7 +15,7 @@ import (
 // hasTargetFlag is set in the kind of a request whose To field is not 0. That field then follows the kind.
 const hasTargetFlag = 1 << 6
 
-// AppendSagaRequest appends the encoding of o to dst. For a step's waiter, it encodes only the fields that a shard on
+// AppendSagaRequest appends the encoding of req to dst. For a step's waiter, it encodes only the fields that a shard on
 // another node needs; see engine.Waiter.Remote.
 func AppendSagaRequest(dst []byte, o *engine.SagaRequest) []byte {
 	if o.To == 0 {

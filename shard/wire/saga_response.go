@@ -9,7 +9,7 @@ import (
 // committedAndRetained is the encoded kind of an engine.ResponseCommitted that has OutcomeRetained set.
 const committedAndRetained = 0x40 | byte(engine.ResponseCommitted)
 
-// AppendSagaResponse appends the encoding of a to dst.
+// AppendSagaResponse appends the encoding of resp to dst.
 func AppendSagaResponse(dst []byte, a *engine.SagaResponse) []byte {
 	kind := byte(a.Kind)
 	if a.OutcomeRetained {
@@ -46,7 +46,7 @@ func ParseSagaResponse(b []byte, shards int) (*engine.SagaResponse, error) {
 	return a, ParseSagaResponseInto(a, b, shards)
 }
 
-// ParseSagaResponseInto is like ParseSagaResponse, but decodes into a and reuses the memory of a.Ends.
+// ParseSagaResponseInto is like ParseSagaResponse, but decodes into resp and reuses the memory of resp.Ends.
 func ParseSagaResponseInto(a *engine.SagaResponse, b []byte, shards int) error {
 	in := reader{b: b}
 	kind := in.byte()

@@ -306,7 +306,7 @@ func TestTruncatedAndCorruptInput(t *testing.T) {
 	}
 }
 
-// stable checks that parsing and re-encoding written yields the same bytes.
+// checkStable checks that parsing and re-encoding written yields the same bytes.
 func stable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, error), written []byte) {
 	again, err := parse(written)
 	if err != nil || !bytes.Equal(again, written) {

@@ -57,7 +57,7 @@ func equivalent(args []string, want, got client.Value) bool {
 			return len(want.Elems) == len(got.Elems)
 		}
 		want, got = sorted(want, width), sorted(got, width)
-		// Allow for the last of four decimals.
+		// Distances have four decimal places, and the last digit may differ.
 		return equal(want, got) || option("WITHDIST") && floatsClose(want, got, 1.1e-4)
 	}
 	switch name {

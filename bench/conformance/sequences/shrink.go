@@ -10,7 +10,8 @@ import (
 // shrinkTimeout limits the time spent searching for a shorter sequence.
 const shrinkTimeout = 15 * time.Second
 
-// Shrink searches for the shortest sequence that still produces a difference. Running seq must have produced found.
+// Shrink searches for the shortest sequence that still produces a difference. found must be the difference that running
+// seq produced.
 func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
 	end := time.Now().Add(shrinkTimeout)
 	differs := func(calls []Call) bool {

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// A pool holds the possible values of an argument: the usual ones, and odd ones that are drawn occasionally.
+// A pool holds the possible values of an argument: common ones, and rare edge cases that are drawn occasionally.
 type pool struct{ usual, odd []string }
 
-// edgeIntegers holds integers at the limits of their types, and strings that are not integers. For the reason given at
-// doubles, none is out of range for strtoull.
+// edgeIntegers holds integers at the limits of their types, and strings that are not integers. None is out of range for
+// strtoull, because a range error can make a later SORT fail in redis-server.
 var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 9223372036854775808 -9223372036854775809
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
@@ -19,7 +19,8 @@ var (
 	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
 	geoMembers = pool{split("a b c d"), []string{"none", ""}}
 	counts     = pool{split("1 2 3 10"), edgeIntegers}
-	// A negative count determines the length of the reply, so the only large negative count is one that is rejected.
+	// A negative count sets the length of the reply, so a large one would exhaust memory. The only large negative count
+	// here is one that servers reject.
 	sampleCounts = pool{split("0 1 2 3 5 -1 -2 -7 100"), split("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
 	// No value is out of range, because that leaves error state behind in redis-server, which can make its next SORT
 	// fail.

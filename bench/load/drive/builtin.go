@@ -161,9 +161,9 @@ const prefillPipeline = 64
 // prefillClients is enough to keep the server busy while the loop prepares the next requests.
 const prefillClients = 8
 
-// Prefill writes the data that a workload needs, using every number of its space in order and at least once. It ignores
-// the job's Workload and Pipeline. It uses a single loop, because the numbers come from one sequence. Slot-aware
-// clients fill one primary at a time.
+// Prefill writes the data that a workload needs. It sends the request at least once for every number in fill.Over, in
+// order, and ignores the job's Workload and Pipeline. It uses a single loop, because the numbers come from one
+// sequence. Slot-aware clients fill one primary at a time.
 func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (Outcome, error) {
 	job.Threads = 1
 	job.Clients = prefillClients

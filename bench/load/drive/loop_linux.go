@@ -36,7 +36,7 @@ type epollLoop struct {
 }
 
 func newEpollLoop(conns []net.Conn, pipes []*pipe) (loop, error) {
-	defer closeAll(conns) // the loop keeps duplicates
+	defer closeAll(conns) // the loop uses duplicates of the file descriptors
 	l := &epollLoop{epoll: -1, pipes: pipes, byFD: map[int32]int{}, buf: make([]byte, readBuffer)}
 	var err error
 	if l.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {

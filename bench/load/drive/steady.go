@@ -44,8 +44,8 @@ type Second struct {
 	Latency  Latency
 }
 
-// Run sends the load until Duration has passed or ctx is done, and calls each once per second. It returns the totals
-// and the first few distinct errors.
+// Run sends the load until Duration has passed or ctx is done, and passes the results of every second to the each
+// callback. It returns the totals and the first few distinct errors.
 func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, error) {
 	r := &steadyRun{Steady: s, second: newHistogram(), total: newHistogram()}
 	routing, err := r.newRouting(s.Jobs[0].Slots)
@@ -148,11 +148,11 @@ func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
 	}
 }
 
-// minFinalInterval is the shortest final interval that gets its own line. It exists because the last replies arrive
-// just after the last full second.
+// minFinalInterval is the shortest final interval that is reported. The last replies arrive just after the last full
+// second, and would otherwise produce a nearly empty line.
 const minFinalInterval = 100 * time.Millisecond
 
-// report calls each once per second until the clients have finished.
+// report passes the results of every second to the each callback until the clients have finished.
 func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

@@ -79,8 +79,8 @@ func (s *Server) accept(l net.Listener) {
 	}
 }
 
-// serve returns at the first error. The client has then disconnected or sent invalid data, and the test notices either
-// on its own side.
+// serve handles a connection until the first error. It does not report the error, because the client under test notices
+// the closed connection.
 func (s *Server) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	for {

@@ -64,7 +64,8 @@ func (s *Server) identify(pid int) error {
 		return err
 	}
 	s.Version = strings.TrimSpace("redis " + info["redis_version"])
-	if product := info["server_name"]; info[product+"_version"] != "" { // a fork's redis_version is not its own
+	// A fork reports its real version in a separate field.
+	if product := info["server_name"]; info[product+"_version"] != "" {
 		s.Version = product + " " + info[product+"_version"]
 	}
 	if v := info["troupe_version"]; v != "" {

@@ -133,7 +133,7 @@ func (t *Template) Patch(buf []byte, from *Sources) {
 	}
 }
 
-// putDigits fills at with the decimal digits of n, padded with leading zeros.
+// putDigits fills dst with the decimal digits of n, padded with leading zeros.
 func putDigits(at []byte, n uint64) {
 	i := len(at) - 1
 	for ; n > 0 && i >= 0; i-- {

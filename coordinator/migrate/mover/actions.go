@@ -85,7 +85,7 @@ func (v *mover) applyToShard(a migrate.Action) {
 	}
 }
 
-// onSource is like onShard, but skips f if the shard has closed or its epoch has changed since the move began.
+// onSource runs f on the shard, unless the shard has closed or its epoch has changed since the move began.
 func (v *mover) onSource(f func(e *engine.Engine)) {
 	epoch := v.initial.Epoch
 	v.handle.RunOrSend(func(e *engine.Engine) {
@@ -95,8 +95,8 @@ func (v *mover) onSource(f func(e *engine.Engine)) {
 	})
 }
 
-// runWithResult is like onShard, but also delivers r to the mover's inbox after f returns. r.err is errShardPanic
-// unless f overwrites it, so that a panic is reported as a failure.
+// runWithResult runs f on the shard and then delivers r to the mover's inbox. r.err is errShardPanic unless f
+// overwrites it, so that a panic is reported as a failure.
 func (v *mover) runWithResult(r shardResult, f func(e *engine.Engine, r *shardResult)) {
 	r.err = errShardPanic
 	v.handle.RunOrSend(func(e *engine.Engine) {

@@ -38,8 +38,8 @@ const (
 	maxIdleChunks = 8
 )
 
-// pause starts the pause that follows a chunk. took is the chunk's round-trip time. Unless allowLong is set, the pause
-// is at most minMovePause.
+// pause starts the pause that follows a chunk. roundTrip is the time from the chunk's request to its acknowledgement.
+// Unless allowLong is set, the pause is at most minMovePause.
 func (p *pacer) pause(took time.Duration, allowLong bool) {
 	factor := min(maxPauseFactor, p.recentCommands)
 	p.requestedAt, p.recentCommands = time.Time{}, 0

@@ -62,7 +62,7 @@ type survivor struct {
 	msg Message
 }
 
-// PromotedShards returns the shards that this node takes over from the failed incarnation, with their epochs. If
+// PromotedShards returns the shards that fail over from the failed incarnation to this node, with their epochs. If
 // survivorID is not 0, it returns only the shards that this survivor holds.
 func PromotedShards(d *topology.Topology, failed, survivorID topology.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
@@ -75,7 +75,7 @@ func PromotedShards(d *topology.Topology, failed, survivorID topology.Incarnatio
 	return epochs
 }
 
-// survivors returns the surviving replicas of the shards that this node takes over from the failed incarnation.
+// survivors returns the surviving replicas of the shards that fail over from the failed incarnation to this node.
 func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID) (all []*survivor) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
 		if epochs := PromotedShards(d, failed, at); len(epochs) > 0 {
@@ -85,15 +85,15 @@ func (links Links) survivors(d *topology.Topology, failed topology.IncarnationID
 	return all
 }
 
-// CloseSurvivors closes the links to the surviving replicas of the shards that this node takes over from the failed
-// incarnation.
+// CloseSurvivors closes the links to the surviving replicas of the shards that fail over from the failed incarnation to
+// this node.
 func (links Links) CloseSurvivors(d *topology.Topology, failed topology.IncarnationID) {
 	for _, h := range links.survivors(d, failed) {
 		h.Close()
 	}
 }
 
-// Promote runs the candidate's side of a failover. It reconciles and finishes c, the frozen replica of the failed
+// Promote runs the candidate's side of a failover. It reconciles and finishes the frozen replica of the failed
 // incarnation, and returns the recovered state.
 func Promote(
 	d *topology.Topology, failed topology.IncarnationID, c Replica, lookup ReplicaLookup, links Links,
@@ -115,7 +115,7 @@ func collectShards(
 		return c.Finish()
 	}
 	links.CloseSurvivors(d, failed)
-	// The primary failed before it had replicated shards that it had itself taken over.
+	// The primary failed before it had replicated the shards that it received in an earlier failover.
 	for _, f := range slices.Backward(d.PreviousIncarnations) {
 		earlier := lookup(f.IncarnationID)
 		if f.SourceLog != failed || f.IncarnationID == failed || earlier == nil {
@@ -131,9 +131,9 @@ func collectShards(
 	return all, errors.Join(err, finishErr)
 }
 
-// inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one had taken over
-// from, as far as this node still holds their logs. An incarnation without shards has no surviving replicas, so these
-// outcomes are missing from its successor's log if the successor failed right away.
+// inheritedOutcomes returns the transactions committed by the earlier incarnations that the failed one replaced, if
+// this node still holds their logs. An incarnation without shards has no surviving replicas, so these outcomes are
+// missing from its successor's log if the successor failed right away.
 func inheritedOutcomes(
 	d *topology.Topology, failed topology.IncarnationID, lookup ReplicaLookup,
 ) (committed []replay.Outcome) {
@@ -153,8 +153,8 @@ func inheritedOutcomes(
 	return committed
 }
 
-// missingShards returns the shards in epochs whose data c does not hold. Data from an earlier assignment or from an
-// aborted move does not count.
+// missingShards returns the shards in epochs whose data the replica does not hold. Data from an earlier assignment or
+// from an aborted move does not count.
 func missingShards(d *topology.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
 	c.WithLog(func(l Log) {
@@ -163,7 +163,8 @@ func missingShards(d *topology.Topology, c Replica, epochs map[int]uint64) map[i
 	return rest
 }
 
-// reconcile extends c and the survivors' replicas to the longest of their logs, and has each survivor merge the result.
+// reconcile extends the local replica and the survivors' replicas to the longest of their logs, and has each survivor
+// merge the result.
 func reconcile(c Replica, survivors []*survivor) {
 	positions := map[*survivor]uint64{}
 	for _, h := range survivors {
@@ -228,7 +229,7 @@ func hasAll(l Log, epochs map[int]uint64) bool {
 	return true
 }
 
-// extend applies the records in s if they start exactly where l ends.
+// extend applies the records in msg if they start exactly where l ends.
 func extend(l Log, s *Message) {
 	if len(s.Records) > 0 && s.Position-uint64(len(s.Records)) == l.Position() {
 		l.Append(s.Records)
@@ -236,7 +237,7 @@ func extend(l Log, s *Message) {
 }
 
 // Needed reports whether this node must keep its replica of an incarnation, because it is the promotion candidate or
-// may be a surviving replica. The node must be a member of d.
+// may be a surviving replica. The node must be a member of topo.
 func Needed(d *topology.Topology, failed topology.IncarnationID) bool {
 	survives := func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)

@@ -106,7 +106,7 @@ func (f *function) helperOperation(e *ast.ArithmeticOpExpr, to int) {
 		if f.local(e.Lhs) != nil || base < maxRegisters/2 {
 			f.reserve(1)
 			f.push(e.Lhs)
-		} else { // A long chain of operators must not take one register for each.
+		} else { // Reuse the register, so that a long chain of operators does not need one per operator.
 			f.push(e.Lhs)
 			f.move(f.reserve(1), base)
 		}

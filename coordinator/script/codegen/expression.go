@@ -207,7 +207,7 @@ func flag(b bool) int {
 	return 0
 }
 
-// branch jumps to target if the truth of e equals when, and falls through otherwise.
+// branch jumps to target if the truth of e equals jumpIf, and falls through otherwise.
 func (f *function) branch(e ast.Expr, when bool, target *label) {
 	free := f.free
 	switch e := e.(type) {
@@ -256,7 +256,7 @@ func (f *function) branchWithValue(e ast.Expr, when bool, to int, target *label)
 	f.free = free
 }
 
-// compare emits an instruction that skips the next one unless the result of the comparison equals when.
+// compare emits an instruction that skips the next one unless the result of the comparison equals jumpIf.
 func (f *function) compare(e *ast.RelationalOpExpr, when bool) {
 	a, b := f.operand(e.Lhs), f.operand(e.Rhs)
 	f.line = e.Line()
@@ -368,8 +368,8 @@ func (f *function) closure(e *ast.FunctionExpr, to int, method bool) {
 			f.emit(lua.OP_GETUPVAL, 0, f.upvalue(v), 0)
 		}
 	}
-	// Captured variables never change, so the closure can take their values at once. This also keeps the virtual
-	// machine's list of open upvalues empty, which it searches on every return.
+	// Captured variables never change, so the closure can copy their values immediately. This also keeps the list of
+	// open upvalues empty, which matters because the virtual machine searches that list on every return.
 	if captures {
 		f.emit(lua.OP_CLOSE, 0, 0, 0)
 	}

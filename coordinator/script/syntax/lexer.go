@@ -50,7 +50,7 @@ func (l *lexer) at(i int) byte {
 	return 0
 }
 
-// span returns the index of the first byte at or after i for which in is false.
+// span returns the index of the first byte at or after i for which matches is false.
 func (l *lexer) span(i int, in func(byte) bool) int {
 	for i < len(l.rest) && in(l.rest[i]) {
 		i++

@@ -48,10 +48,10 @@ const (
 type Config struct {
 	Bind       string
 	Port       int  // 0 disables the HTTP server; alerts still run
-	PortGiven  bool // listen on Port; if false, listen on any free port
+	PortGiven  bool // if false, listen on any free port instead of Port
 	MaxConns   int  // maximum open connections; at least 2
 	Server     *session.Server
-	Secret     nodeauth.Secret                          // signs login tokens; the zero value is random
+	Secret     nodeauth.Secret                          // signs login tokens; if zero, a random key is used
 	Certs      *auth.TLSSource                          // enables HTTPS unless nil
 	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
 	Log        *slog.Logger
@@ -263,7 +263,8 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 		readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
-// handleKeyPatterns sends the cluster-wide memory usage by key pattern, as far as the nodes have surveyed it.
+// handleKeyPatterns sends the cluster-wide memory usage by key pattern. The result is partial while a node's key survey
+// is still running.
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var all stats.Patterns
 	sum, complete := stats.Survey{At: math.MaxInt64}, true

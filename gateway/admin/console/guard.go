@@ -67,7 +67,7 @@ func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) h
 				"at 127.0.0.1. Set a password with CONFIG SET requirepass.", http.StatusForbidden)
 			return
 		}
-		// A console loaded from another node, which may be down.
+		// Allow requests from a console page that was loaded from another node, because that node may now be down.
 		if origin := r.Header.Get("Origin"); origin != "" && known(origin) {
 			h := w.Header()
 			h.Set("Access-Control-Allow-Origin", origin)

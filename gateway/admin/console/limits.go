@@ -11,8 +11,9 @@ import (
 	"github.com/troupedb/troupe/gateway/connlimit"
 )
 
-// The console's connections are in a connlimit.Pool. Only a connection that is serving a logged-in user is protected
-// from eviction, so new connections always get in, and /health and /ready stay reachable whatever others hold open.
+// connKey is the context key for a request's connection, which belongs to a connlimit.Pool. A connection is protected
+// from eviction only while it serves a logged-in user. New connections are therefore always admitted, and /health and
+// /ready stay reachable however many connections other clients hold open.
 
 type connKey struct{}
 
@@ -24,7 +25,8 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// serveProtected serves the request of a logged-in user, unless too many of those are being served.
+// serveProtected serves a logged-in user's request and protects its connection from eviction meanwhile. It rejects the
+// request if too many connections are already protected.
 func serveProtected(next http.HandlerFunc, w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connKey{}).(*connlimit.Conn)
 	if !conn.Protect() {
@@ -58,7 +60,7 @@ const maxRunReply = 8 << 20
 
 var errLargeReply = errors.New("the reply is too large for the console; use redis-cli")
 
-// limitedConn fails reads once it has read left bytes.
+// limitedConn limits the total number of bytes read from a connection. left is the remaining allowance.
 type limitedConn struct {
 	net.Conn
 	left int

@@ -60,7 +60,7 @@ type nodeView struct {
 	Since    int64                   `json:"since"`
 	Address  string                  `json:"address"`   // client address
 	Console  string                  `json:"console"`   // URL of its console, or "" if it has none
-	IsLeader bool                    `json:"is_leader"` // of the catalog
+	IsLeader bool                    `json:"is_leader"` // whether it is the catalog leader
 	IsVoter  bool                    `json:"is_voter"`
 	Witness  bool                    `json:"witness"`
 	Shards   int                     `json:"shards"`

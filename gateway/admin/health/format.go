@@ -137,5 +137,5 @@ var moveReasons = map[string]string{
 	"command_load": "evening out command load",
 }
 
-// MoveReason describes why a shard moves, as a sentence fragment. why is a reason code from session.MoveStatus.
+// MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from session.MoveStatus.
 func MoveReason(why string) string { return cmp.Or(moveReasons[why], "requested by an operator") }

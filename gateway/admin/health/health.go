@@ -262,7 +262,8 @@ func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 	return nil
 }
 
-// underReplicated counts the available shards that have no in-sync replica, among those whose primary include accepts.
+// underReplicated counts the available shards that have no in-sync replica. It considers a shard only if include
+// returns true for the shard's primary.
 func underReplicated(st *session.ClusterStatus, include func(primary *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
 		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up &&

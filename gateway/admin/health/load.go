@@ -27,7 +27,8 @@ func HotKeys(nodes []stats.Node) []stats.HotKey {
 }
 
 func checkHotKey(c *Cluster) *Finding {
-	hot, cpu := HotKeys(c.Nodes), 0.0 // a key's time includes forwarding, so confirm it against the busiest node's CPU
+	// A key's time includes forwarding, so it is checked against the CPU usage of the busiest node.
+	hot, cpu := HotKeys(c.Nodes), 0.0
 	for i := range c.Nodes {
 		if last := c.Nodes[i].History.Last(); last != nil {
 			cpu = max(cpu, float64(last.Values[stats.CPU]))

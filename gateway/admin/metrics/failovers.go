@@ -11,12 +11,12 @@ import (
 // used. It is safe for concurrent use.
 type failoverCounter struct {
 	mu    sync.Mutex
-	epoch uint64 // of the topology that seen comes from
+	epoch uint64 // epoch of the topology that seen was taken from
 	seen  []topology.Failover
 	total int
 }
 
-// observe returns the number of distinct failovers in d and in the topologies of all earlier calls.
+// observe returns the number of distinct failovers in topo and in the topologies of all earlier calls.
 func (c *failoverCounter) observe(d *topology.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

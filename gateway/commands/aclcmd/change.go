@@ -111,8 +111,9 @@ func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(currentUsers(srv).Epoch))
 }
 
-// ChangeUsers applies edit to the ACL users of the cluster, or of the node if it is isolated, and returns once this
-// node enforces the result. If a concurrent change commits first, edit is called again on the updated users.
+// ChangeUsers applies edit to the ACL users of the cluster, or of the node if it was started with --isolated, and
+// returns once this node enforces the result. If a concurrent change commits first, edit is called again on the updated
+// users.
 func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
 	store, ok := srv.Cluster.(session.SettingsSwapper)
 	if !ok {

@@ -316,7 +316,7 @@ func TestTroupeStatus(t *testing.T) {
 	}
 }
 
-// An isolated node presents itself as a cluster of one, at the address that the client connected to.
+// A node started with --isolated presents itself as a cluster of one, at the address that the client connected to.
 func TestClusterOfOne(t *testing.T) {
 	g := servertest.Start(t)
 	c := servertest.DialAt(t, g.ClusterModeAddr())

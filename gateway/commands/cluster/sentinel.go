@@ -108,8 +108,8 @@ func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
 	}
 }
 
-// writeInstance describes a member in the format that Sentinel uses for a server. more holds additional pairs of name
-// and value.
+// writeInstance describes a member in the format that Sentinel uses for a server. extra holds additional name-value
+// pairs.
 func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, more ...string) {
 	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)),
 		"runid", m.ID, "flags", flags}, more...)

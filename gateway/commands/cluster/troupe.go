@@ -58,9 +58,9 @@ const (
 		"transaction or script"
 )
 
-// replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply concerns the
-// cluster, so it bypasses the output gate. When the replicas are down the node's log cannot commit, and that is exactly
-// when an operator needs a reply.
+// replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply describes the
+// cluster rather than any key, so it bypasses the output gate. Otherwise it would be held while the replicas are down
+// and the node's log cannot commit, which is when an operator needs it most.
 func replyAsync(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)

@@ -30,7 +30,7 @@ var troupeSpec = command.Spec{
 	},
 }
 
-// troupeFlags holds the flags of the subcommands that wait for the catalog, which cannot take part in a transaction.
+// troupeFlags holds the flags of the subcommands that wait for the catalog. Such commands cannot run in a transaction.
 const troupeFlags = command.Admin | command.NoScript | command.NoMulti | command.Stale
 
 var troupeDrainSpec = command.Spec{

@@ -39,7 +39,7 @@ func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 
 const isolatedStatusName = "~troupealone"
 
-// The internal command ~troupealone implements TROUPE STATUS on an isolated node, which holds all shards.
+// The internal command ~troupealone implements TROUPE STATUS on a node started with --isolated, which holds all shards.
 var isolatedStatusSpec = command.Spec{
 	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,

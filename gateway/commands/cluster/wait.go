@@ -104,7 +104,8 @@ func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 }
 
 // waitAOF implements WAITAOF. It reports whether the preceding writes are durable on the primaries of all keys, and on
-// how many replicas. It counts only durability that it has observed, so it reports none if it does not wait.
+// how many replicas. It reports only durability that it has observed while waiting, so a call that does not wait
+// reports zero.
 func waitAOF(s *session.Session, r *session.LocalCall) {
 	wanted, ok := parseWaitAOF(r)
 	if !ok {

@@ -38,7 +38,8 @@ func configSet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		applied := func(a session.PeerReplies) bool {
-			// As with users and functions, wait for an unresponsive node until its lease has expired.
+			// Keep waiting for an unresponsive node until its lease has expired, as changes to ACL users and functions
+			// do.
 			all := configApplied(s.Server, clusterWide) && s.Server.Unresponsive(a) == ""
 			a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && v.Int == 1 })
 			return all

@@ -125,8 +125,8 @@ var hotkeysHelpLines = []string{
 
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, hotkeysHelpLines) }
 
-// hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, to that of
-// all other nodes.
+// hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, repeats the
+// change on all other nodes.
 func hotkeysCommand(
 	spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error),
 ) session.Command {

@@ -57,7 +57,7 @@ const eventSeparator = -1
 // histories holds the latency history of each event, indexed by stats.LatencyEvent.
 type histories [len(stats.EventNames)]stats.LatencyHistory
 
-// withClusterLatencies merges the latency histories of all nodes and passes the result to then.
+// withClusterLatencies merges the latency histories of all nodes and passes the result to respond.
 func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
@@ -85,7 +85,7 @@ func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r 
 	})
 }
 
-// add adds what another node has answered.
+// add merges a peer's response, in the format written by latencyForPeer, into the histories.
 func (all *histories) add(n []int64) {
 	for e := 0; e < len(all) && len(n) > 0; e++ {
 		all[e].Worst = max(all[e].Worst, n[0])

@@ -65,7 +65,7 @@ func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Raw(body.Buf)
 }
 
-// addHistograms merges a peer's response into all.
+// addHistograms merges a peer's response into byCommand.
 func addHistograms(all map[string]*stats.LatencyHistogram, response []byte) {
 	var h *stats.LatencyHistogram
 	bucket := int64(-1)

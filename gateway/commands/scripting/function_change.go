@@ -206,7 +206,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		switch {
 		case err != nil:
 			r.Out.Error(libraryError(s.Server, err))
-		case version == 0: // there never were any
+		case version == 0: // no library has ever been loaded, so no node can have stale ones
 			done(r.Out)
 		default:
 			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { done(r.Out) })
@@ -225,7 +225,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if err != nil || slices.Equal(current.Codes(), next.Codes()) {
 			return current.Version, err
 		}
-		// Enforced even without a catalog, so that the node can load its own snapshot.
+		// The limit is enforced even without a catalog, so that the node can load its own snapshot.
 		if next.Bytes() > catalog.MaxLibraryBytes {
 			return 0, errLibrariesFull
 		}

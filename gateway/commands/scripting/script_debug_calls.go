@@ -34,9 +34,9 @@ const (
 
 // debugExecutor executes the commands of a debugged script in a saga that receives them one at a time.
 //
-// In the mode in which Redis forks, the saga is rolled back at each stop so that no key stays locked while the user is
-// at the prompt. The next saga starts by replaying the writes made so far. In SYNC mode there is a single saga, which
-// commits at the end.
+// With SCRIPT DEBUG YES, which discards the script's changes, the saga is rolled back whenever the debugger stops, so
+// that no key stays locked while the user is at the prompt. The next saga starts by replaying the writes made so far.
+// With SCRIPT DEBUG SYNC there is a single saga, which commits at the end.
 //
 // The script's goroutine and the saga's goroutine take turns using the executor.
 type debugExecutor struct {

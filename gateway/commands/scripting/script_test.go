@@ -23,7 +23,7 @@ const (
 
 func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
 
-// until repeats a command until its reply starts with want.
+// awaitReply repeats a command until its reply starts with want.
 func until(c *servertest.Client, line, want string) {
 	c.T.Helper()
 	for end := time.Now().Add(servertest.Timeout); ; time.Sleep(time.Millisecond) {
@@ -161,7 +161,7 @@ func TestStopEndsScripts(t *testing.T) {
 	}
 }
 
-// A DEBUG subcommand that reads shards also works in a transaction that runs by messages.
+// A DEBUG subcommand that reads shards also works in a transaction that runs as a message-driven saga.
 func TestDebugInSlowTransaction(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("MULTI", "+OK")

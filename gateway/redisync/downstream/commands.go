@@ -60,7 +60,7 @@ var replconfSpec = command.Spec{
 	SysCmd:     true,
 }
 
-// noStream is the replication ID sent by a downstream server that has never synced.
+// noReplicationID is the replication ID sent by a downstream server that has never synced.
 const noStream = "?"
 
 const (

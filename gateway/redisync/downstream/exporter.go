@@ -69,7 +69,7 @@ func (x *Exporter) streamingFollowers() (all []*follower) {
 	return all
 }
 
-// Status implements session.Replicas.
+// Status implements session.Downstreams.
 func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.SyncCounts) {
 	for _, r := range x.streamingFollowers() {
 		all = append(all, r.status())
@@ -79,7 +79,7 @@ func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.Sync
 	return all, x.counts
 }
 
-// BufferedBytes implements session.Replicas.
+// BufferedBytes implements session.Downstreams.
 func (x *Exporter) BufferedBytes() (n int64) {
 	x.mu.Lock()
 	streams := slices.Collect(maps.Values(x.streams))
@@ -92,7 +92,7 @@ func (x *Exporter) BufferedBytes() (n int64) {
 	return n
 }
 
-// Acknowledged implements session.Replicas.
+// Acknowledged implements session.Downstreams.
 func (x *Exporter) Acknowledged() (count func() int) {
 	var checks []func() bool
 	for _, r := range x.streamingFollowers() {

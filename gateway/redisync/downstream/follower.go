@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// sendChunk is the number of bytes handed to a connection at a time, and also the most that may still be unsent at
-	// that point. The sum stays below eventloop.SoftOutputLimit, so that the follower's acknowledgements are still
-	// read.
+	// sendChunk is the number of bytes written to a connection at a time. A write first waits until at most sendChunk
+	// bytes are unsent, so the output buffer holds at most twice this amount. That is below eventloop.SoftOutputLimit,
+	// so the node keeps reading the follower's acknowledgements.
 	sendChunk = 256 << 10
 	// drainPollInterval is how often a connection with too much unsent output is checked.
 	drainPollInterval = time.Millisecond
@@ -210,7 +210,7 @@ func (r *follower) follow(offset int64) error {
 			return errTimeout
 		}
 		select {
-		case <-grown: // at the latest with the next PING
+		case <-grown: // The next PING wakes this up at the latest.
 		case <-r.ctx.Done():
 			return context.Cause(r.ctx)
 		}

@@ -56,7 +56,7 @@ type roundEnd struct {
 	offset int64
 }
 
-// pump fills the stream until it ends. functions is the version of the function libraries in the snapshot.
+// pump fills the stream until it ends. functionsVersion is the version of the function libraries in the snapshot.
 func (s *stream) pump(srv *session.Server, from *snapshot.Sources, functions uint64) error {
 	merger := feed.NewMerger(from.Nodes(), len(srv.Env.Shards))
 	for pause, pinged := minPollInterval, time.Now(); ; time.Sleep(pause) {
@@ -154,8 +154,7 @@ func (s *stream) requestAck() (acked func() bool) {
 	}
 }
 
-// attach makes r the stream's reader. It cancels the previous reader, whose connection may be dead without having
-// noticed.
+// attach makes f the stream's reader. It cancels the previous reader, whose connection may have failed undetected.
 func (s *stream) attach(r *follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

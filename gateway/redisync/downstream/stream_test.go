@@ -103,7 +103,7 @@ func TestRequestAck(t *testing.T) {
 	if !bytes.HasSuffix(text, []byte("b"+getAck+"c")) {
 		t.Fatalf("got stream %q, want the last GETACK after round 2", text)
 	}
-	end := int64(bytes.IndexByte(text, 'b') + 1) // of round 2
+	end := int64(bytes.IndexByte(text, 'b') + 1) // end of round 2
 	if s.acknowledge(end-1, true); acked() {
 		t.Error("an earlier round satisfied the request")
 	}

@@ -27,7 +27,8 @@ type applier struct {
 	conn          net.Conn
 	replies       *bufio.Reader
 	stopAutoClose func() bool
-	// missingDB is the database that the source has selected if Troupe does not have it, and 0 otherwise.
+	// missingDB is the number of the database that the source has selected, if that number is beyond Troupe's last
+	// database. Otherwise it is 0.
 	missingDB int64
 }
 
@@ -62,9 +63,9 @@ func (a *applier) selectDB(db int64) error {
 	return a.do("SELECT", num.AppendInt(nil, db))
 }
 
-// apply executes part of a batch. If the part contains transactions, all of it runs as one transaction. A session runs
-// one transaction at a time and each needs round trips between nodes, so many small ones could not keep up with a
-// master.
+// apply executes part of a batch. If the part contains any transactions, the whole part runs as a single transaction. A
+// session runs one transaction at a time, and each needs round trips between nodes, so running them separately would be
+// too slow to keep up with the master.
 func (a *applier) apply(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
@@ -122,7 +123,7 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	return a.readReplies(n, each)
 }
 
-// readReplies reads n replies and returns the first error. what describes the command for a reply.
+// readReplies reads n replies and returns the first error. describe returns the command that reply i belongs to.
 func (a *applier) readReplies(n int, what func(i int) string) (first error) {
 	for i := range n {
 		switch err := reply.Skip(a.replies); {

@@ -133,7 +133,7 @@ func ignoresSelectedDB(name []byte) bool {
 		func(word string) bool { return engine.IsKeyword(name, word) })
 }
 
-// fill reads more input. open is set if a transaction is in progress.
+// fill reads more input. inTxn is set if a transaction is in progress.
 func (r *batchReader) fill(open bool) error {
 	if len(r.batch.text) > maxBatch {
 		return fatalError{fmt.Errorf("a transaction exceeds %d bytes", maxBatch)}

@@ -160,7 +160,7 @@ func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 	replicas := known.addReplicas(nil)
 	for sentinel, h := range known.announcements(time.Time{}) {
 		m.monitored = true
-		// A Sentinel that has disconnected may have known this master under an address that is not in own.
+		// A Sentinel that has disconnected may have known this master under an address that is not in masterAddrs.
 		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, own) {
 			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s reports %s; import again from "+
 				"that server (if both addresses are the same server, stop the Sentinels and switch again)",
@@ -224,7 +224,8 @@ func (m *sourceMaster) findReplicas(ctx context.Context) error {
 }
 
 // checkReplica reports whether s replicates the master, and returns an error if s shows that there was a failover. It
-// does neither if s does not respond, or if the replica's address leads to an unrelated server from this node.
+// returns false and no error if s does not respond, or if this node reaches an unrelated server at the replica's
+// address.
 func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failover error) {
 	info, err := s.info("replication")
 	if err != nil {

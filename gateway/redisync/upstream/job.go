@@ -126,7 +126,7 @@ func (j *job) recordInterruption(err error) {
 
 // publish announces the state of the link to all nodes. It fails if the job is no longer the cluster's current one. The
 // published value is unique each time, so once this node sees it, it has also seen all earlier catalog changes. A node
-// that starts with stale settings therefore does no harm.
+// that started with stale settings therefore learns that its job has ended before it changes any data.
 func (j *job) publish(ctx context.Context, state session.UpstreamState) error {
 	if err := j.checkActive(ctx); err != nil {
 		return err

@@ -45,7 +45,7 @@ func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, e
 		Shard: env.Slots.Shard, Emit: take}
 }
 
-// load adds the keys of a snapshot to the cluster, along with its function libraries if functions is set. It then
+// load adds the keys of a snapshot to the cluster, along with its function libraries if withFunctions is set. It then
 // selects the database in which the commands after the snapshot start.
 func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.Summary, error) {
 	sum, err := loadKeys(ctx, to.job, in, true)

@@ -80,8 +80,8 @@ func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	return sum, nil
 }
 
-// replaceData replaces all keys and function libraries with what fill loads from the verified parts. If it fails, the
-// cluster keeps its previous data, unless the error says otherwise.
+// replaceData replaces all keys and function libraries with what loadData loads from the verified parts. If it fails,
+// the cluster keeps its previous data, unless the error says otherwise.
 func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() error) error {
 	if err := j.checkStaged(parts); err != nil {
 		return err

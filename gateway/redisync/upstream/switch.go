@@ -14,7 +14,8 @@ import (
 const (
 	// catchUpTimeout is how long the links have to catch up, both before and after the source is paused.
 	catchUpTimeout = 1500 * time.Millisecond
-	// maxCatchUpTime is how quickly a link should catch up before the source is paused.
+	// maxCatchUpTime is the target duration of a catch-up. A switch repeats the catch-up until one is this fast, for a
+	// limited time, before it pauses the source.
 	maxCatchUpTime = 20 * time.Millisecond
 	// shortPause is the initial write pause on the source, in milliseconds. It is short so that writes resume if this
 	// node dies. longPause is used for a source that cannot be configured to refuse writes.
@@ -200,7 +201,8 @@ func (m *sourceMaster) catchUp() error {
 	}
 }
 
-// pause pauses the master's writes. Before Redis 6.2 that is not possible, so refusing them has to suffice.
+// pause pauses the master's writes. Servers before Redis 6.2 cannot pause only writes, so on those the switch relies on
+// blockWrites alone.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
 	if m.paused = err == nil; !isErrorReply(err) {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// Reason is the reason why access is denied. If the selectors deny a command for different reasons, the client is given
-// the highest one.
+// Reason is the reason why access is denied. If the selectors deny a command for different reasons, the one with the
+// highest value is reported to the client.
 type Reason uint8
 
 // The reasons.
@@ -24,7 +24,7 @@ const (
 // String returns the reason as ACL LOG shows it.
 func (r Reason) String() string { return [...]string{"", "command", "key", "channel", "auth"}[r] }
 
-// maxObject is the length in bytes to which a Denial truncates a key or channel.
+// maxObject is the length in bytes to which a Denial truncates a key or channel name.
 const maxObject = 1024
 
 // Denial explains why a user may not run a command. The zero value means that the command is allowed.

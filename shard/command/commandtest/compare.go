@@ -9,8 +9,8 @@ import (
 )
 
 // CompareRecorded checks that table gives the same COMMAND INFO and COMMAND DOCS replies as redis-server 7.0.15 for
-// each of its commands. Commands that table lacks are ignored. allowed maps the full name of each command that differs
-// on purpose to the reason. A listed command that does not differ is also an error, which keeps the list accurate.
+// each of its commands. Commands that table lacks are ignored. allowed lists the intentional differences, as a map from
+// full command name to reason. A listed command that does not differ is also an error, which keeps the list accurate.
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()
 	info, docs := recordings(t)
@@ -43,7 +43,7 @@ func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]stri
 	}
 }
 
-// difference describes how own differs from the recorded value of the named command, ignoring subcommands that table
+// difference describes how got differs from the recorded value of the named command, ignoring subcommands that table
 // lacks. It returns nil if they are equal.
 func difference(what string, own Value, recorded Recording, name string, table Recording) []string {
 	want, ok := recorded[name]

@@ -78,7 +78,7 @@ func (g *segment) matchesStart(s []byte, budget *int) bool {
 		*budget -= g.n / literalBytesPerStep
 		return *budget >= 0 && bytes.HasPrefix(s, g.text)
 	}
-	// Each element costs at least one step, so the budget cannot pay for more of s than this.
+	// Each element costs at least one step, so s is truncated to the length that the remaining budget can cover.
 	read, _, ok := matchSegment(g.text, s[:min(g.n, *budget+1)], false)
 	*budget -= read
 	return ok

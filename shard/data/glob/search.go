@@ -27,8 +27,9 @@ func search(segment []byte, n int, s []byte, nocase bool) (end int) {
 // shiftAnd implements search with the bit-parallel Shift-And algorithm, for at most MaxSegment elements. Bit j of the
 // state is set if the first j+1 elements match the most recently read bytes.
 func shiftAnd(segment []byte, n int, s []byte, nocase bool) (end int) {
-	// Bit j of masks[c] is set if element j matches c. The table first records only where the answer differs from that
-	// for c-1, so that a wide class costs no more than a single byte.
+	// Bit j of masks[c] is set if element j matches c. The table is built in two passes. The first marks only the bytes
+	// c whose result differs from that of c-1, so that a wide class costs no more than a single byte. The second
+	// accumulates those differences.
 	var masks [256][MaxSegment / 64]uint64
 	for j, p := 0, 0; j < n; j++ {
 		var set byteSet

@@ -55,7 +55,7 @@ func (e *Edit) ensureCopied() {
 	}
 }
 
-// Merge raises each register to at least its value in from. If from is dense, the sketch becomes dense.
+// Merge raises each register to at least its value in src. If src is dense, the sketch becomes dense.
 func (e *Edit) Merge(from *Registers) error {
 	if from.Dense {
 		d, err := ToDense(e.Bytes)

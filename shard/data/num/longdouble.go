@@ -146,7 +146,7 @@ func shiftRight(hi, lo uint64, n uint) (uint64, uint64, bool) {
 	return 0, 0, hi|lo != 0
 }
 
-// round sets the mantissa to m, or to m+1 if up is set.
+// round sets the mantissa to m, or to m+1 if roundUp is set.
 func (v *LongDouble) round(m uint64, up bool) {
 	if up {
 		m++

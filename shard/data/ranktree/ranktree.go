@@ -149,7 +149,7 @@ func (t *Tree) compare(it *Iterator, score float64, member []byte) int {
 	return bytes.Compare(t.members.Member(it.Ref()), member)
 }
 
-// DeleteRange removes up to count elements, beginning at rank start. If each is not nil, it is called with every
+// DeleteRange removes up to count elements, beginning at rank start. If visit is not nil, it is called with every
 // element before that element is removed. It may free the referenced member but must not access the tree.
 func (t *Tree) DeleteRange(start, count int, each func(score float64, ref uint32)) {
 	count = min(count, t.length-start)

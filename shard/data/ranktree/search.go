@@ -178,7 +178,7 @@ func (it *Iterator) Prev() {
 	}
 }
 
-// at returns an iterator at element i of leaf, or at the start of the next leaf if i is the length of leaf.
+// iteratorAt returns an iterator at element i of leaf, or at the start of the next leaf if i is the length of leaf.
 func at(leaf *node, i int) Iterator {
 	if i == leaf.len() {
 		return Iterator{n: leaf.next}

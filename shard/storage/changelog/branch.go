@@ -8,8 +8,8 @@ import (
 )
 
 // Branch tracks the changes that a message-based saga has made on one shard. The shard's engine keeps one per saga and
-// must not move it in memory between EndSaga and Commit or Abort. The zero value has no changes, and neither has a
-// Branch that was committed or aborted.
+// must not move it in memory between EndSaga and Commit or Abort. The zero value has no changes, and Commit and Abort
+// return a Branch to that state.
 type Branch struct {
 	saga       *sagaChanges // the saga's changes on all shards of the node; nil if this shard has none
 	keys       touchedKeys

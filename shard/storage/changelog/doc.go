@@ -3,9 +3,10 @@
 // not in the log. A transaction that spans several shards is a single record.
 //
 // A position is the end of a record, measured in bytes from the start of the log. Readers, such as the disk store and
-// the links to replicas, consume the records and report the position up to which they have stored them. The lowest of
-// these positions is the log's commit position. Engines tag each reply with the position that it depends on
-// (reply.Writer.After), and the reply leaves the node only once the log is committed up to there.
+// the links to replicas, consume the records and report the position up to which they have stored them. The log's
+// commit position is the highest position that every reader has stored. Engines tag each reply with the position that
+// it depends on (reply.Writer.WaitForPosition), and the reply leaves the node only once the log is committed up to
+// there.
 //
 // A node without readers does not write a log, which leaves an overhead of one comparison per command.
 package changelog

@@ -46,11 +46,11 @@ type Log struct {
 	sagas sagaTable
 }
 
-// Wake activates a log that was created by NewAsleep. Each shard starts appending to it once engine.Engine.WakeLog has
-// been called.
+// Enable activates a log that was created by NewDisabled. Each shard starts appending to it once
+// engine.Engine.EnableLog has been called.
 func (l *Log) Wake() { l.asleep.Store(false) }
 
-// EnablePatches allows future records to encode changes to small collections of at least from bytes as patches. See
+// EnablePatches allows future records to encode changes to small collections of at least minSize bytes as patches. See
 // keyspace.Recorder.PatchFrom.
 func (l *Log) EnablePatches(from int32) { l.patchFrom.Store(from) }
 
@@ -63,7 +63,7 @@ type batch struct {
 // New returns an empty log. As long as it has no readers, every record is committed immediately.
 func New() *Log { return &Log{} }
 
-// NewAsleep returns a log to which no shard appends until Wake is called.
+// NewDisabled returns a log to which no shard appends until Enable is called.
 func NewAsleep() *Log {
 	l := New()
 	l.asleep.Store(true)
@@ -77,7 +77,7 @@ func (l *Log) StartAt(position uint64) {
 	l.flushed.Store(position)
 }
 
-// Asleep reports whether shards do not append to the log. A nil log is always asleep.
+// Disabled reports whether the log is disabled, in which case shards do not append to it. A nil log is always disabled.
 func (l *Log) Asleep() bool { return l == nil || l.asleep.Load() }
 
 // Last returns the position of the last record.
@@ -103,7 +103,7 @@ func (l *Log) append(parts []Part) uint64 {
 	return at
 }
 
-// write appends a record of any kind and returns its position. heads are written between the kind and the parts.
+// write appends a record of any kind and returns its position. headers are written between the kind and the parts.
 func (l *Log) write(kind Kind, parts []Part, heads ...[]byte) uint64 {
 	size := headBytes
 	for _, head := range heads {
@@ -179,9 +179,9 @@ func (l *Log) Flush() {
 	l.flushLocked(last)
 }
 
-// FlushIfLocal calls Flush unless the log has a remote reader, in which case flushing would not commit anything
-// immediately. The caller must call Flush at the end of its iteration anyway, so that a remote reader receives the
-// records of a whole iteration in one batch.
+// FlushUnlessRemoteReader calls Flush unless the log has a remote reader, in which case flushing would not commit
+// anything immediately. The caller must still call Flush at the end of its event loop iteration, so that a remote
+// reader receives the records of a whole iteration in one batch.
 func (l *Log) FlushIfLocal() {
 	if !l.hasRemoteReader.Load() {
 		l.Flush()
@@ -280,7 +280,8 @@ func (l *Log) AddReaderAtBarrier(consume func(r *Reader, records []byte, end uin
 // From returns the position after which the reader receives records.
 func (r *Reader) From() uint64 { return r.from }
 
-// DecidedUpTo returns Log.DecidedUpTo of the reader's log.
+// DecidedUpTo returns the position up to which every saga that the log records as prepared has committed or aborted.
+// See Log.DecidedUpTo.
 func (r *Reader) DecidedUpTo() uint64 { return r.log.DecidedUpTo() }
 
 // Commit reports that the reader has stored all records up to position. It may be called from any goroutine, including

@@ -18,8 +18,8 @@ type Limits struct {
 }
 
 // Exceeded reports whether the node should stop reading from a connection that has output in queue. total is the number
-// of bytes queued for all connections of the node. A connection without queued output does not add to the backlog and
-// is always read.
+// of bytes queued for all connections of the node. The node keeps reading from connections without queued output,
+// because they do not add to the backlog.
 func (m Limits) Exceeded(queue *OutputQueue, total int64, l *Log) bool {
 	committed := l.Committed() // loaded first, so that it cannot exceed l.Last()
 	return queue.Len() >= m.Output || total >= m.TotalOutput || l.Last()-committed >= m.Uncommitted
@@ -50,8 +50,8 @@ func (h *OutputQueue) Empty() bool { return len(h.parts) == 0 }
 // Len returns the number of queued bytes.
 func (h *OutputQueue) Len() int { return len(h.buf) - h.released }
 
-// Add appends output that must not be sent before the log is committed up to the position after, nor before earlier
-// output.
+// Add appends output that must not be sent until the log is committed up to position and all earlier output has been
+// sent.
 func (h *OutputQueue) Add(out []byte, after uint64) {
 	if h.released > len(h.buf)/2 {
 		h.buf = h.buf[:copy(h.buf, h.buf[h.released:])]

@@ -45,7 +45,7 @@ type sagaChanges struct {
 	preparePos   uint64 // position of the Prepared record, or 0 if there is none
 }
 
-// getOrCreate returns the changes of the saga id. The caller must hold s.mu.
+// getOrCreate returns the changes of the saga id. The caller must hold t.mu.
 func (s *sagaTable) getOrCreate(id Saga) *sagaChanges {
 	c := s.live[id]
 	if c == nil {
@@ -190,7 +190,7 @@ func (l *Log) RestorePrepared(id Saga, position uint64) {
 	}
 }
 
-// DecidedUpTo returns the position up to which the log contains no Prepared record of an undecided saga.
+// DecidedUpTo returns the position up to which every saga that the log records as prepared has committed or aborted.
 func (l *Log) DecidedUpTo() uint64 {
 	l.sagas.mu.Lock()
 	defer l.sagas.mu.Unlock()
@@ -221,7 +221,8 @@ func AppendSaga(records []byte, kind Kind, id Saga, metadata []byte, parts []Par
 	return b
 }
 
-// sagaHead returns the kind of a saga's record, and head extended with the fields that precede the metadata.
+// appendSagaHeader appends the fields that precede a saga's metadata to head. It returns the record's kind, with
+// inheritedFlag set if necessary, and the extended slice.
 func sagaHead(head []byte, kind Kind, id Saga, metadata []byte) (Kind, []byte) {
 	if id.InheritedFrom != 0 {
 		kind |= inheritedFlag

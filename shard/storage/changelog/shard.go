@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// keyPositions is the number of hash buckets for which a shard tracks the position of the last change. A read waits for
+// keyBuckets is the number of hash buckets for which a shard tracks the position of the last change. A read waits for
 // the last change to any key in its bucket.
 const keyPositions = 1024
 
@@ -216,7 +216,7 @@ func (t *touchedKeys) addFrom(r *keyspace.Recorder) {
 	})
 }
 
-// advance notes that the keys in t were changed by the record at position at, and clears t.
+// advance notes that the keys in t were changed by the record at position, and clears t.
 func (p *positions) advance(t *touchedKeys, at uint64) {
 	for _, i := range t.buckets {
 		p.keys[i] = at

@@ -46,7 +46,7 @@ func newFixture(t *testing.T) *fixture {
 	return r
 }
 
-// after runs a command and returns the position on which its reply depends.
+// replyPosition runs a command and returns the position on which its reply depends.
 func (r *fixture) after(args ...string) uint64 {
 	out := reply.Writer{Proto: reply.RESP2}
 	q := engine.Request{Cmd: r.Table.Lookup([]byte(args[0])), Out: &out, Now: r.Now}

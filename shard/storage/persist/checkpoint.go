@@ -71,7 +71,7 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 }
 
 // checkpoint writes a checkpoint of a shard to a temporary file. It takes effect only when it is published. The error
-// is shard.ErrGone if the shard is not on this node.
+// is shard.ErrShardMoved if the shard is not on this node.
 func (s *Store) checkpoint(
 	ctx context.Context, h *shard.Handle, commandCount func() uint64,
 ) (a checkpointMeta, size int64, err error) {

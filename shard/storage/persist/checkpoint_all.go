@@ -76,8 +76,9 @@ func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandC
 	return err
 }
 
-// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. Truncate
-// must never be called with a position from before it returned.
+// CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion.
+// Afterwards, Truncate must never be called with a position that the log had reached before CheckpointPromoted
+// returned.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
@@ -110,6 +111,7 @@ func (s *Store) checkpointAll(
 			return 0, 0, rewriteErr
 		default:
 			s.syncer.setState(stateRecovering)
+			// Recovery succeeds only if every shard gets a checkpoint that needs nothing from before the rotation.
 			// Otherwise the damaged part of the log is still needed.
 			defer func() { s.finishRecovery(all && err == nil && needed == cut) }()
 		}
@@ -149,7 +151,7 @@ func (s *Store) checkpointAll(
 			return bytes, keys, nil
 		}
 	}
-	// A shard's departure must be durable before its checkpoint is removed.
+	// If a shard has left this node, the record of that must be durable before the shard's checkpoint is removed.
 	if err := s.syncTo(s.log.Last()); err != nil {
 		return 0, 0, err
 	}

@@ -66,7 +66,7 @@ func TestDamage(t *testing.T) {
 	newest := ""
 	for _, name := range names {
 		if strings.HasSuffix(name, ".log") {
-			newest = name // losing it looks like a log that ended earlier
+			newest = name // a missing last segment is indistinguishable from a log that ended earlier
 		}
 	}
 	for _, name := range names { // missing files

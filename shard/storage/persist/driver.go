@@ -18,8 +18,8 @@ type Driver interface {
 	ChunkSize() int
 }
 
-// Maintain reserves disk space for the log, and syncs the log if the policy requires it. tick means that another second
-// has passed.
+// Maintain reserves disk space for the log, and syncs the log if the policy requires it. tick is true for the periodic
+// call, once per second.
 func (s *Store) Maintain(tick bool) { s.maintain(tick && Policy(s.policy.Load()) == EverySecond) }
 
 // RetryWrites retries the log writes that have failed, if there are any.

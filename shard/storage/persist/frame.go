@@ -162,8 +162,9 @@ func (f *frameReader) read(size int64) ([]byte, error) {
 // maxPositionJump bounds how far a frame's position can plausibly be beyond that of the last valid frame.
 const maxPositionJump = 1 << 40
 
-// isTornWrite reports whether rest, the unreadable tail of a file, can be the result of an unfinished write. That is
-// the case unless it contains an intact frame that shows that the log was durable beyond the position end.
+// isTornWrite reports whether rest, the unreadable tail of a file, can be the result of an unfinished write. end is the
+// position of the last readable frame. If rest contains an intact frame that shows that the log was durable beyond end,
+// the damage is corruption instead.
 func isTornWrite(rest []byte, end uint64) bool {
 	for at := 0; at+frameHeaderSize <= len(rest); at++ {
 		h := rest[at:]

@@ -76,7 +76,7 @@ func (n *node) start() {
 	n.epoch++
 	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
 		if data, ok := found.Shards[i]; ok {
-			// May be older than the last epoch, if power was lost before the open was durable.
+			// The epoch may be older than the previous one, if power was lost before the Opened record was durable.
 			if data.Epoch >= n.epoch {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}

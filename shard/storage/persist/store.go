@@ -55,8 +55,8 @@ type Options struct {
 	// Full, if not nil, is called when the disk runs out of space for the log, and again when space becomes available.
 	// In between, writes must be rejected before they are executed. It must not block.
 	Full func(full bool)
-	// AwaitRecoveryPoint, if not nil, blocks until it is certain that Truncate will never be called with a position
-	// from before the call.
+	// AwaitRecoveryPoint, if not nil, blocks until the log written so far can no longer be truncated, that is, until
+	// Truncate is guaranteed never to be called with an earlier position.
 	AwaitRecoveryPoint func(context.Context) error
 	// PromotedData, if not nil, returns the data with which this node was promoted to primary of a shard, given the
 	// shard's previous epoch, or nil if that data is lost. Open calls it if the process died before CheckpointPromoted

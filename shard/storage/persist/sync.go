@@ -118,7 +118,7 @@ func (y *syncer) run(s *Store) {
 	}
 }
 
-// maintain reserves disk space for the log, and syncs the log if due is set or the policy is Always.
+// maintain reserves disk space for the log, and syncs the log if syncDue is set or the policy is Always.
 func (s *Store) maintain(due bool) {
 	s.mu.Lock()
 	s.reserve()
@@ -195,7 +195,7 @@ func (s *Store) syncFiles(retired []vfs.File, file vfs.File) error {
 	return nil
 }
 
-// finishRecovery ends an attempt to recover from a failed sync. If all is true, every shard's data is on disk again,
+// finishRecovery ends an attempt to recover from a failed sync. If it succeeded, every shard's data is on disk again,
 // and the written records count as committed.
 func (s *Store) finishRecovery(all bool) {
 	if !all {

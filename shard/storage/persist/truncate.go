@@ -20,7 +20,7 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if err := l.find(names); err != nil {
 		return err
 	}
-	for n, at := range l.checkpoints { // the first one found is enough for the error
+	for n, at := range l.checkpoints { // iteration order does not matter, because any such checkpoint is an error
 		if at > position {
 			return fmt.Errorf("checkpoint %s is newer than position %d", checkpointName(n, at), position)
 		}

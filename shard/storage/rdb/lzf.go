@@ -28,7 +28,8 @@ type compressor struct {
 	base uint32   // entries up to base belong to earlier inputs
 }
 
-// append appends the compressed form of src to dst. It returns nil if compression does not save at least spare bytes.
+// append appends the compressed form of src to dst. It returns nil if compression does not save at least minSaved
+// bytes.
 func (c *compressor) append(dst, src []byte, spare int) []byte {
 	if uint64(c.base)+uint64(len(src))+1 > 1<<32-1 {
 		*c = compressor{}

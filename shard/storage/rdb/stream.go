@@ -122,7 +122,7 @@ type streamReader struct {
 	n     int      // number of entries read
 	names [][]byte // field names of the node's first entry
 	texts []byte   // encoded fields and values of the current entry
-	// shared counts the consecutive entries that have the fields in names.
+	// sameFieldsRun counts the consecutive entries that have the fields in names.
 	shared int
 }
 

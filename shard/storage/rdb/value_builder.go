@@ -141,7 +141,7 @@ func (o *valueBuilder) convertToLarge() {
 			return true
 		})
 	case keyspace.SortedSet:
-		var text [zset.ScoreBytes]byte // not o.score, which may hold the score of the element that is being added
+		var text [zset.ScoreBytes]byte // not b.score, which may hold the score of the element that is being added
 		o.zset.Each(func(member []byte, score float64) { o.element(member, zset.AppendScore(text[:0], score)) })
 	default:
 		items := sequence{rest: o.pack.Entries(), form: formListpack}

@@ -95,7 +95,7 @@ func (d *Data) charge(l *ledger, granularity int64) {
 	}
 }
 
-// credit removes data that the Replay no longer holds from the ledger.
+// uncharge removes data that the Replay no longer holds from the ledger.
 func (d *Data) credit(l *ledger) {
 	l.add(usage{}.minus(d.charged))
 	d.charged = usage{}

@@ -12,9 +12,9 @@ func adopt(ks *keyspace.Keyspace, makers *keyspace.Makers) *Data {
 	return &Data{KS: ks, in: keyspace.NewImport(ks, makers), Unsaved: true}
 }
 
-// ApplyPromotion mirrors a failover in which the primary of this log takes over from failedIncarnation, whose own log
-// was replayed into from. r receives the shards listed in epochs, under those epochs, and all sagas. The rest of from
-// is freed. position is the current position of r's log.
+// ApplyPromotion mirrors a failover in which the primary of this log is promoted in place of failedIncarnation. src is
+// the result of replaying failedIncarnation's log. r receives the shards listed in epochs, under those epochs, and all
+// sagas. The rest of src is freed. position is the current position of r's log.
 func (r *Replay) ApplyPromotion(from *State, failedIncarnation uint64, epochs map[int]uint64, position uint64) {
 	for n, epoch := range epochs { // iteration order does not matter
 		if s, ok := from.Shards[n]; ok {

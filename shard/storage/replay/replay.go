@@ -37,7 +37,8 @@ type shard struct {
 	epoch    uint64
 	position uint64 // data already includes the records up to this position
 	missing  bool   // the log's node serves the shard, but its data has yet to arrive; see Install
-	// The log changed the shard while it had no data; an error unless the shard is closed later.
+	// changesWithoutData means that the log changed the shard while it had no data. That is an error unless the shard
+	// is closed later.
 	changesWithoutData bool
 	handedOff          *Data  // the shard's data at the time it was closed; see Detach
 	arriving           *Data  // data of the most recent move, or nil
@@ -309,8 +310,9 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, at uint64) er
 
 var errNoShard = errors.New("the log changes a shard whose data is missing")
 
-// checkComplete returns an error if the node serves a shard at the end of the log but the shard's data is missing. A
-// shard that left earlier is fine: it has no checkpoint, although the log may still contain its last changes.
+// checkComplete returns an error if the node serves a shard at the end of the log but the shard's data is missing.
+// Missing data is expected for a shard that left the node earlier: it has no checkpoint, although the log may still
+// contain its last changes.
 func (r *Replay) checkComplete() error {
 	for _, n := range slices.Sorted(maps.Keys(r.shards)) {
 		if r.shards[n].changesWithoutData {

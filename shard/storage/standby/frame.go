@@ -15,7 +15,7 @@ const (
 	frameRecords       = iota + 1 // end position; log records
 	frameSnapshotBegin            // shard; a changelog.OpenInfo
 	frameSnapshotData             // shard; operations
-	// Shard, epoch, time, position; the last operations, which make the snapshot consistent at position.
+	// shard, epoch, time, position; the last operations, which make the snapshot consistent at position
 	frameSnapshotEnd
 	frameExpireOutcomes // position before which saga outcomes are no longer needed
 	frameDigest         // shard, epoch, slot, and the slot's digest on the primary

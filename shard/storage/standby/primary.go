@@ -26,7 +26,7 @@ const fullSyncPauseFactor = 20
 
 // FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The standby must
 // be receiving the records of log over the same link. commandCount is used as shard.SnapshotOptions.CommandCount. The
-// error is shard.ErrGone or comes from ctx or the link.
+// error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(ctx context.Context, h *shard.Handle, log *changelog.Reader, to Link, commandCount func() uint64) error {
 	from := log.From()
 	for done := false; !done; {
@@ -77,7 +77,7 @@ func SnapshotEndFrame(n int, e *engine.Engine, ops []byte, position uint64) []by
 		uint64(e.KS.Now()), position), ops...)
 }
 
-// DigestFrame returns a frame that makes a standby compare one slot with its current state in shard n.
+// DigestFrame returns a frame with the current digest of one slot of shard n, which the standby compares with its own.
 func DigestFrame(n int, e *engine.Engine, slot int) []byte {
 	return appendHeader(nil, frameDigest, uint64(n), e.Epoch(), uint64(slot), e.KS.Digest(slot))
 }

@@ -68,7 +68,7 @@ func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	return str.Edit(c, r, n, n), n > oldLen, true
 }
 
-// edit returns the key's string for modifying bits [at, at+n), which must already exist.
+// edit returns the key's string for modifying bits [pos, pos+n), which must already exist.
 func edit(c *engine.Ctx, at int64, n uint) []byte {
 	return str.Edit(c, c.Find(), int(at>>3), int((at+int64(n)-1)>>3)+1)
 }

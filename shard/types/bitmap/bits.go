@@ -78,7 +78,7 @@ func firstDifferent(s []byte, b byte) int64 {
 	return -1
 }
 
-// readBits returns the n ≤ 64 bits starting at bit offset at as an unsigned integer, most significant bit first. Bits
+// readBits returns the n ≤ 64 bits starting at bit offset pos as an unsigned integer, most significant bit first. Bits
 // past the end of s are zero.
 func readBits(s []byte, at int64, n uint) uint64 {
 	var window [9]byte
@@ -90,7 +90,7 @@ func readBits(s []byte, at int64, n uint) uint64 {
 	return word >> (64 - n)
 }
 
-// writeBits writes the low n ≤ 64 bits of v to s at bit offset at. s must be long enough.
+// writeBits writes the low n ≤ 64 bits of v to s at bit offset pos. s must be long enough.
 func writeBits(s []byte, at int64, n uint, v uint64) {
 	for n > 0 {
 		i, within := at>>3, uint(at&7)

@@ -137,8 +137,8 @@ func pexpireat(c *engine.Ctx) { setExpiry(c, 0, 1) }
 // expireConditions holds the options that follow the time argument.
 type expireConditions struct{ nx, xx, gt, lt bool }
 
-// setExpiry sets the key's expiry to base + argument 2 × unit, in Unix milliseconds. It deletes the key if that time
-// has passed.
+// setExpiry sets the key's expiry to base + ttl*unit in Unix milliseconds, where ttl is c.Args[2]. It deletes the key
+// if that time has passed.
 func setExpiry(c *engine.Ctx, base, unit int64) {
 	conditions, ok := parseConditions(c)
 	if !ok {
@@ -195,8 +195,8 @@ func parseConditions(c *engine.Ctx) (o expireConditions, ok bool) {
 	return o, true
 }
 
-// allow reports whether the conditions allow changing a key's expiry from current to when. A current value of 0 means
-// no expiry, which counts as later than any time.
+// allow reports whether the conditions allow replacing the key's current expiry with the given one. A current value of
+// 0 means no expiry, which counts as later than any time.
 func (o *expireConditions) allow(current, when int64) bool {
 	switch {
 	case o.nx && current != 0, o.xx && current == 0:

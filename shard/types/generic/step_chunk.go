@@ -23,9 +23,9 @@ func stepSmallImage(c *engine.Ctx) {
 	stepImage(c)
 }
 
-// ~part <key> <cursor> <db> <to> exports one chunk of the key's collection. It replies with the operations that ~fill
-// applies to the key to, and with the cursor of the next chunk. The cursor is empty for the first chunk and after the
-// last.
+// ~part <key> <cursor> <db> <dst> exports one chunk of the key's collection. It replies with the operations that ~fill
+// applies to the key <dst>, and with the cursor of the next chunk. The cursor is empty for the first chunk and after
+// the last.
 var stepExportChunkSpec = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.Access)
 
 func stepExportChunk(c *engine.Ctx) {

@@ -15,8 +15,8 @@ import (
 //
 //	~geoslice <key> <limit> <cursor> <step> <argument> …
 //
-// step names the step that would run the whole search, and is followed by that step's arguments after the key. One call
-// examines up to limit members, starting at cursor. The first cursor is empty.
+// <step> and its arguments are the unchunked search, without the key. One call examines up to limit members, starting
+// at cursor. The first cursor is empty.
 const ChunkStep = "~geoslice"
 
 var chunkSpec = command.Spec{

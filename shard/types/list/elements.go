@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// WriteElements writes up to n elements starting at index at, and returns the number written. It stops early once it
+// WriteElements writes up to n elements starting at index start, and returns the number written. It stops early once it
 // has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
 func (l *List) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
 	origin, from := left, len(w.Buf)

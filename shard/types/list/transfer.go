@@ -16,10 +16,10 @@ func Maker() keyspace.Maker {
 	}
 }
 
-// Fill implements keyspace.Sequenced.
+// Fill implements keyspace.ListObject.
 func (l *Long) Fill() int { return l.items.Fill() }
 
-// Items implements keyspace.Sequenced.
+// Items implements keyspace.ListObject.
 func (l *Long) Items(i int, f func(text []byte) bool) {
 	var digits [num.MaxIntLen]byte
 	for c := l.items.Index(i); c.Valid(); c.Next() {
@@ -34,7 +34,7 @@ func (l *Long) Items(i int, f func(text []byte) bool) {
 	}
 }
 
-// InsertAt implements keyspace.Sequenced.
+// InsertAt implements keyspace.ListObject.
 func (l *Long) InsertAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillInsert(l, i, val)
 	if i == l.Len() {
@@ -45,14 +45,14 @@ func (l *Long) InsertAt(ks *keyspace.Keyspace, i int, val []byte) {
 	l.charge(ks)
 }
 
-// RemoveAt implements keyspace.Sequenced.
+// RemoveAt implements keyspace.ListObject.
 func (l *Long) RemoveAt(ks *keyspace.Keyspace, i, n int) {
 	ks.WillRemove(l, i, n)
 	l.items.RemoveRange(i, n)
 	l.charge(ks)
 }
 
-// ReplaceAt implements keyspace.Sequenced.
+// ReplaceAt implements keyspace.ListObject.
 func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillReplace(l, i, val)
 	l.items.Replace(l.items.Index(i), val)

@@ -4,6 +4,6 @@
 // Set type gives commands one view of both encodings. All changes go through its Add and Remove methods, which record
 // undo information, so handlers do not need to know about transactions.
 //
-// Between the steps of SINTER and related commands, members are passed as Members. This is the encoded reply of
-// SMEMBERS, which the shards of the other sets then filter.
+// Multi-key commands such as SINTER pass intermediate results as a Members value, which is an encoded SMEMBERS reply.
+// The shards that hold the other sets then filter it.
 package set

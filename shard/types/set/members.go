@@ -9,7 +9,7 @@ type Members []byte
 // maxHeaderBytes is the size of the longest array header: the type byte, the digits and CRLF.
 const maxHeaderBytes = 1 + 20 + 2
 
-// Parse returns a Reader for the members. Its Left field holds their number.
+// Parse returns a Reader for the members. Its Remaining field holds their number.
 func (m Members) Parse() Reader {
 	n, at := length(m)
 	return Reader{Left: n, rest: m[at:]}
@@ -24,7 +24,7 @@ type Reader struct {
 // Rest returns the encoded members that have not been read yet, without a header.
 func (r *Reader) Rest() []byte { return r.rest }
 
-// Next returns the next member and its encoded form. It must be called only while Left is positive.
+// Next returns the next member and its encoded form. It must be called only while Remaining is positive.
 func (r *Reader) Next() (member, encoded []byte) {
 	n, at := length(r.rest)
 	end := at + n + 2

@@ -33,7 +33,7 @@ var spopSpec = command.Spec{
 // errNotPositive is the reply to a count that is negative or not a number.
 const errNotPositive reply.Error = "ERR value is out of range, must be positive"
 
-// rebuildFactor is the ratio of popped to remaining members from which it is cheaper to rebuild the set from the
+// rebuildFactor is the ratio of popped to remaining members at or above which it is cheaper to rebuild the set from the
 // remaining members than to remove the others one by one.
 const rebuildFactor = 5
 

@@ -46,8 +46,8 @@ func appendTo(c *engine.Ctx) {
 	c.Out.Int(int64(n))
 }
 
-// fits reports whether n bytes can be written at offset at without exceeding the maximum string length. If not, it
-// writes the error reply.
+// fits reports whether n bytes can be written at the given offset without exceeding the maximum string length. If not,
+// it writes the error reply.
 func fits(c *engine.Ctx, at int64, n int) bool {
 	if total := at + int64(n); total < at || total > c.Cfg.MaxBulkLen {
 		c.Out.Error(reply.ErrStringTooLong)

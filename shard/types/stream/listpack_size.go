@@ -40,7 +40,7 @@ func listpackHeaderSize(head []byte) uint32 {
 	return uint32(n)
 }
 
-// listpackEntrySize returns the encoded size of an entry. If same is true, the field names are omitted.
+// listpackEntrySize returns the encoded size of an entry. If sameFields is true, the field names are omitted.
 func listpackEntrySize(same bool, base, id ID, pairs [][]byte) uint32 {
 	fields := uint64(len(pairs) / 2)
 	elements := fields + 3

@@ -39,7 +39,7 @@ type nodes struct {
 	all   []node
 	n     int   // number of entries
 	bytes int64 // memory used in the arena
-	// slots is the length of the array that backs all. It exceeds cap(all) after nodes are removed from the front.
+	// slots is the length of the array that backs list. It exceeds cap(list) after nodes are removed from the front.
 	slots int
 }
 
@@ -150,8 +150,8 @@ func (r *reader) next() (e Entry, ok bool) {
 	return e, true
 }
 
-// appendEntry appends an entry in node encoding. If same is true, its field names are those in the node's header and
-// are omitted.
+// appendEntry appends an entry in node encoding. If sameFields is true, its field names are those in the node's header
+// and are omitted.
 func appendEntry(dst []byte, same bool, base, id ID, pairs [][]byte) []byte {
 	seq := id.Seq
 	if id.Ms == base.Ms {

@@ -162,7 +162,7 @@ func (s *partEncoder) pendingValue(g *group, d *delivery) []byte {
 	return s.val
 }
 
-// Part implements keyspace.Parted.
+// Part implements keyspace.OrderedObject.
 func (s *Stream) Part(name []byte) (val []byte, ok bool) {
 	p, ok := parsePart(name)
 	switch {
@@ -194,7 +194,7 @@ func (s *Stream) Part(name []byte) (val []byte, ok bool) {
 	return nil, false
 }
 
-// Parts implements keyspace.Parted.
+// Parts implements keyspace.OrderedObject.
 func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 	p, _ := parsePart(from)
 	more := true
@@ -269,7 +269,7 @@ func (v *valueReader) text() []byte {
 	return text
 }
 
-// Put implements keyspace.Named.
+// Put implements keyspace.NamedObject.
 func (s *Stream) Put(name, val []byte) bool {
 	p, ok := parsePart(name)
 	if !ok {
@@ -310,8 +310,8 @@ func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	return true
 }
 
-// putGroup sets a group or one of its parts. If the part refers to a missing group or consumer, it creates a
-// placeholder, because the record for that follows later.
+// putGroup sets a group or one of its parts. If the part refers to a missing group or consumer, putGroup creates a
+// placeholder, which a later record fills in.
 func (s *Stream) putGroup(p *part, v *valueReader) bool {
 	switch p.subkind {
 	case groupState:
@@ -346,7 +346,7 @@ func (s *Stream) ensureGroup(name []byte) *group {
 	return s.setGroup(name, ID{}, unknown)
 }
 
-// Drop implements keyspace.Named.
+// Drop implements keyspace.NamedObject.
 func (s *Stream) Drop(name []byte) {
 	p, ok := parsePart(name)
 	if !ok || p.kind == partState {

@@ -57,7 +57,7 @@ func (s *Stream) heapBytes() int64 {
 // charge reports the stream's memory usage to its keyspace. Every method that changes that usage calls it last.
 func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
 
-// chargeGroup is like charge after a change to g. before is the group's previous heapBytes.
+// chargeGroup is like charge after a change to g. oldBytes is the group's previous heapBytes.
 func (s *Stream) chargeGroup(g *group, before int64) {
 	s.groupBytes += g.heapBytes() - before
 	s.charge()

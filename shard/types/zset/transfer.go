@@ -49,10 +49,10 @@ func validPack(p listpack.Pack) bool {
 	return true
 }
 
-// Table implements keyspace.Tabled.
+// Table implements keyspace.TableObject.
 func (l *large) Table() *data.Table { return &l.members }
 
-// Put implements keyspace.Tabled.
+// Put implements keyspace.NamedObject.
 func (l *large) Put(member, value []byte) bool {
 	if len(value) != ScoreBytes {
 		return false
@@ -69,7 +69,7 @@ func (l *large) Put(member, value []byte) bool {
 	return true
 }
 
-// Drop implements keyspace.Tabled.
+// Drop implements keyspace.NamedObject.
 func (l *large) Drop(member []byte) {
 	if at := l.find(member); at.Found {
 		l.Remove(at, member)

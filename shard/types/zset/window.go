@@ -44,7 +44,7 @@ func (w Window) limit(offset, count int64, reverse bool) Window {
 
 // walker iterates over the elements of a window:
 //
-//	for at := z.walk(w, reverse); at.left > 0; at.advance() { … }
+//	for it := z.walk(w, reverse); it.remaining > 0; it.advance() { … }
 type walker struct {
 	Cursor
 	left    int

@@ -18,8 +18,8 @@ func RunProgram(s *session.Session, r *session.LocalCall, name string) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
 }
 
-// RunCatalogOp pauses the client and runs do, which waits for the catalog, on a new goroutine with a timeout. It passes
-// the result to then on the session's event loop.
+// RunCatalogOp pauses the client and runs op, which waits for the catalog, on a new goroutine with a timeout. It passes
+// the result to respond on the session's event loop.
 func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
 	then func(r *session.LocalCall, err error)) {
 	r.Async(s, func(done func(any)) {
